@@ -1,5 +1,6 @@
 import { Command, CommanderError } from 'commander';
 import { BUILD_ID, VERSION } from '../base/build.ts';
+import { hideCredentials } from '../base/hide-credentials.ts';
 import { printable } from '../base/printable-text.ts';
 import { markAsError } from '../runtime/log/journal.ts';
 import { packagedFile } from '../runtime/machine/installation.ts';
@@ -7,6 +8,7 @@ import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 import { COMMANDS, DCOS_COMMANDS, groupOf } from './commands.ts';
 import { knownCircumstances, noteCircumstances } from './common/advised-options.ts';
 import { acceptDirectory, applyDirectory } from './common/directory-defaults.ts';
+import { warnOfRepetitions } from './common/repeated-options.ts';
 import { fail, surviveLostOutput } from './fatal-errors.ts';
 import { normalizeBooleanFlags } from './switches.ts';
 
@@ -42,6 +44,7 @@ async function main(args: readonly string[]): Promise<void> {
     )
     // Replace control characters, because error messages echo user input.
     .configureOutput({
+      outputError: (text, write) => write(withoutPasswords(text, words)),
       writeErr: (text) => void process.stderr.write(markAsError(text.split('\n').map(printable).join('\n'))),
     });
   const typed = words.find(
@@ -57,6 +60,7 @@ async function main(args: readonly string[]): Promise<void> {
     if (entry.name === typed) loaded?.register(command);
     acceptDirectory(command);
   }
+  warnOfRepetitions(program);
   const isService = entries.some((entry) => entry.name === typed && entry.isService === true);
   surviveLostOutput(isService || isFollower);
   // Making this call here would slow down a service's startup. Services that need the call make it later.
@@ -82,6 +86,16 @@ function directoryOf(command: Command): string | undefined {
     ? ['archive', 'keyFile'].some(isTaken)
     : isTaken('scheduler') && (isTaken('tokenFile') || needsNoToken);
   return isFromThere ? config : undefined;
+}
+
+/** Commander's errors repeat what was typed, such as an address with a login. */
+function withoutPasswords(error: string, words: readonly string[]): string {
+  let text = error;
+  for (const word of words) {
+    const value = word.replace(/^--?[\w-]+=/, '');
+    text = text.replaceAll(value, () => hideCredentials(value));
+  }
+  return text;
 }
 
 function whereThePagesAre(): string {

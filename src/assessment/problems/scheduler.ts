@@ -97,6 +97,11 @@ export const SCHEDULER_PROBLEMS = {
     next: DIRECT,
     blinds: true,
   }),
+  'option-mistaken': row('warning', 'service', 'Warning', {
+    meaning:
+      'A variable is misspelt, or a path is `false` or begins with `$`. A new service would be refused.',
+    remedy: 'Correct the option. Backups stay where and how they were written, so copy those that you need.',
+  }),
   'start-option-left': row('warning', 'service', 'Warning', {
     meaning:
       'An option for one start, such as `--bootstrap=restore`, is still set. It would apply again if the scheduler lost its state. [`start`](start.md#options-for-one-start) removes it.',

@@ -1,9 +1,5 @@
 import { type Command, Option } from 'commander';
-import {
-  FOLLOWER_FILE,
-  FOLLOWER_SPECS,
-  findEtcdctlVariable,
-} from '../../protocol/options/follower-options.ts';
+import { FOLLOWER_FILE, FOLLOWER_TABLE } from '../../protocol/options/follower-options.ts';
 import { defaultOf, isRequired, type OptionSpec } from '../../protocol/options/option-spec.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
 import { configOption } from '../common/directory-defaults.ts';
@@ -23,38 +19,44 @@ export function registerFollow(command: Command): void {
     .description('Back up every write of an etcd that already runs, without Mesos')
     .addOption(configOption(`Directory with ${FOLLOWER_FILE}, whose keys are the names of these options`));
 
-  for (const [, spec] of FOLLOWER_SPECS) follow.addOption(createOption(spec));
+  for (const spec of Object.values(FOLLOWER_TABLE.specs)) follow.addOption(createOption(spec));
   follow.addHelpText('after', HELP).action(() => run(follow));
 }
 
-/** It has no parser, because the value may also come from the environment or the file. */
+/** It only collects the texts, because the value may also come from the environment or the file. */
 function createOption(spec: OptionSpec<unknown>): Option {
-  const { name, kind, about } = spec;
-  const variable = findEtcdctlVariable(spec);
+  const { name, kind, about, aliases } = spec;
   const facts = [about, isRequired(spec) ? 'Required.' : `Default: ${defaultOf(spec)}.`];
-  if (variable !== undefined) facts.push(`Environment: ${variable}.`);
+  for (const alias of aliases) facts.push(`Environment: ${alias.name}.`);
 
   const value = kind.whenAlone === undefined ? `<${kind.name.toLowerCase()}>` : '[boolean]';
-  return new Option(`--${name} ${value}`, facts.join(' '));
+  return new Option(`--${name} ${value}`, facts.join(' ')).argParser(
+    (text, earlier: readonly string[] = []) => [...earlier, text],
+  );
 }
 
 async function run(command: Command): Promise<void> {
   const stop = new AbortController();
   for (const name of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(name, () => stop.abort());
 
-  const given = command.opts<Partial<Record<string, string | true>>>();
-  const flags: Record<string, string | undefined> = {};
-  for (const option of command.options) flags[option.name()] = given[option.attributeName()]?.toString();
-
   const { isFollowerDirectory, readFollowOptions } = await import(
     '../../runtime/follower/follower-config.ts'
   );
   // During a move, ETCD_MESOS_CONFIG names the new cluster's directory.
-  const { config = '' } = flags;
+  const { config = '' } = command.opts<{ config?: string }>();
   const isOwn =
     command.getOptionValueSource('config') === 'cli' || (config !== '' && isFollowerDirectory(config));
-  const options = await readFollowOptions(isOwn ? config : undefined, { flags, environment: process.env });
+  const given = { argv: listTypedFlags(command), environment: process.env };
+  const options = await readFollowOptions(isOwn ? config : undefined, given);
 
   const { runFollower } = await import('../../runtime/follower/follower-role.ts');
   await runFollower(options, stop.signal).finally(endDespiteHungFiles);
+}
+
+function listTypedFlags(command: Command): readonly string[] {
+  return command.options.flatMap((option) => {
+    const typed: unknown = command.getOptionValue(option.attributeName());
+    if (typed === true) return [`--${option.name()}`];
+    return Array.isArray(typed) ? typed.map((text) => `--${option.name()}=${text}`) : [];
+  });
 }

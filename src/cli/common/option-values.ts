@@ -1,13 +1,23 @@
 import { InvalidArgumentError } from 'commander';
-import { type OptionKind, pathKind } from '../../protocol/options/option-kinds.ts';
+import { isPathKind, objectToPath } from '../../protocol/options/mistaken-paths.ts';
+import { joinLists, type OptionKind, pathKind } from '../../protocol/options/option-kinds.ts';
+import { mayHaveBeenUsed } from '../../runtime/machine/used-paths.ts';
 
 /** Adapts the parser of a scheduler option for use as a Commander argument parser. */
-export function parserOf<T>(kind: OptionKind<T>): (text: string) => T {
-  return (text) => {
+export function parserOf<T>(kind: OptionKind<T>): (text: string, earlier?: T) => T {
+  return (text, earlier) => {
     const parsed = kind.parse(parseNonEmpty(text));
-    if (parsed !== null && 'value' in parsed) return parsed.value;
-    const problem = parsed === null ? '' : ` (${parsed.problem})`;
-    throw new InvalidArgumentError(`It must be ${kind.accepts}${problem}.`);
+    if (parsed === null || 'problem' in parsed) {
+      const problem = parsed === null ? '' : ` (${parsed.problem})`;
+      throw new InvalidArgumentError(`It must be ${kind.accepts}${problem}.`);
+    }
+
+    const objection = isPathKind(kind) ? objectToPath(text) : null;
+    if (objection !== null && !mayHaveBeenUsed(text))
+      throw new InvalidArgumentError(`It must be a path (${objection.problem}). ${objection.hint}`);
+
+    const list = kind.isList && earlier !== undefined ? joinLists(kind, [kind.format(earlier), text]) : null;
+    return (list ?? parsed).value;
   };
 }
 

@@ -2,7 +2,7 @@ import { isFollowed } from '../../backup/follow/follower-names.ts';
 import { timeOfRevision } from '../../backup/restore/ancestry.ts';
 import { timeText } from '../../backup/restore/restore-target.ts';
 import { DAY_MS, formatDuration, MINUTE_MS } from '../../base/duration.ts';
-import { readFollowOptions } from '../../runtime/follower/follower-config.ts';
+import { readStoredFollowOptions } from '../../runtime/follower/follower-config.ts';
 import { type HistoryItem, historyUpTo, type Period } from '../../undo/history/changes.ts';
 import type { FoundScope, History } from '../../undo/history/history.ts';
 import { type Conclusions, type Interval, Summary } from '../../undo/summary/summary.ts';
@@ -71,8 +71,8 @@ async function findFollowedEtcd({ archive }: Context): Promise<Options | null> {
   const { directory, isFollower } = knownCircumstances();
   if (directory === undefined || isFollower !== true || !isFollowed(archive)) return null;
 
-  const { endpoints } = await readFollowOptions(directory);
-  return { endpoints: endpoints.join(','), config: directory };
+  const { endpoints } = await readStoredFollowOptions(directory);
+  return endpoints === null ? null : { endpoints: endpoints.join(','), config: directory };
 }
 
 async function* rowsOf(

@@ -4,7 +4,13 @@ import { baseOf, hostPort, isLoopback, parseHttpAddress } from '../../base/http-
 import { defaultStatusPort } from '../../protocol/api/proxy-status.ts';
 import { type Endpoint, urlOf } from '../../protocol/launch.ts';
 import { MOVE_KEYS } from '../../protocol/options/move-options.ts';
-import { credentialKind, hostKind, mastersKind, textKind } from '../../protocol/options/option-kinds.ts';
+import {
+  credentialKind,
+  hostKind,
+  mastersKind,
+  splitList,
+  textKind,
+} from '../../protocol/options/option-kinds.ts';
 import { OPTIONS, optionSpec } from '../../protocol/options/options.ts';
 import type { MoveOptions } from '../../runtime/http/old-etcd.ts';
 import type { LogLevel } from '../../runtime/log/logger.ts';
@@ -60,7 +66,7 @@ export const parseGroup: (text: string) => string = parserOf(
 );
 
 export function proxyOptions(environment: Environment): readonly Option[] {
-  const option = <T>(flags: string, about: string, parse: (text: string) => T): Option => {
+  const option = <T>(flags: string, about: string, parse: (text: string, earlier?: T) => T): Option => {
     const made = new Option(flags, about).argParser(parse);
     const variable = `ETCD_MESOS_${made.name().toUpperCase().replaceAll('-', '_')}`;
     // Ignore an empty variable, because deployment templates leave the variables of unset options empty.
@@ -217,17 +223,15 @@ export function withTwoDashes(words: readonly string[]): readonly string[] {
   return words.map((word) => (names.includes(/^-([^=]+)/.exec(word)?.[1] ?? '') ? `-${word}` : word));
 }
 
-/** Parses a comma-separated list, and drops repeated entries. */
-function listOf<T>(parse: (text: string) => T): (text: string) => readonly T[] {
-  return (text) => {
-    const parts = text.split(',');
+/** Parses a comma-separated list, adds it to that of an earlier flag, and drops repeated entries. */
+function listOf<T>(parse: (text: string) => T): (text: string, earlier?: readonly T[]) => readonly T[] {
+  return (text, earlier = []) => {
+    const parts = splitList(text);
     if (parts.length > LIST_MAX)
       throw new InvalidArgumentError(`It must not have more than ${LIST_MAX} entries.`);
-    return [
-      ...new Map(
-        parts.map((part) => parse(part.trim())).map((value) => [JSON.stringify(value), value]),
-      ).values(),
-    ];
+
+    const values = [...earlier, ...parts.map((part) => parse(part))];
+    return [...new Map(values.map((value) => [JSON.stringify(value), value])).values()];
   };
 }
 

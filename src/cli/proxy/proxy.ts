@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { keepNewSpaceSmall } from '../../runtime/machine/new-space.ts';
 import { conflictIn, type ProxyFlags, proxyOptions, roleOptionsOf, withTwoDashes } from './proxy-flags.ts';
 import { registerStatus } from './proxy-status.ts';
+import { findMisspeltVariables } from './proxy-variables.ts';
 
 const HELP = `
 Every option can also be set in the environment, such as
@@ -26,6 +27,7 @@ export function register(command: Command): void {
     for (const name of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(name, () => stop.abort());
     const { runProxy } = await import('../../runtime/proxy/proxy-role.ts');
     keepNewSpaceSmall();
-    await runProxy(roleOptionsOf(flags, process.env), stop.signal);
+    const mistakes = findMisspeltVariables(command.options, process.env);
+    await runProxy(roleOptionsOf(flags, process.env), stop.signal, mistakes);
   });
 }

@@ -15,7 +15,9 @@ import {
   valuesOf,
 } from '../../protocol/options/directory-options.ts';
 import { endpointUrls } from '../../protocol/options/etcd-access-options.ts';
-import { givenOptions, type OptionInputs } from '../../protocol/options/option-sources.ts';
+import { objectToPath } from '../../protocol/options/mistaken-paths.ts';
+import type { OptionInputs } from '../../protocol/options/option-reader.ts';
+import { givenOptions } from '../../protocol/options/option-sources.ts';
 import {
   type GivenOptions,
   type OptionKey,
@@ -32,7 +34,7 @@ import {
 import { isPath, schemeOf } from '../../protocol/stores/store-kinds.ts';
 import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
 import { type LocationOptions, placeOf, policyOf } from '../../runtime/archive/scheduler-places.ts';
-import { isFollowerDirectory, readFollowOptions } from '../../runtime/follower/follower-config.ts';
+import { isFollowerDirectory, readStoredFollowOptions } from '../../runtime/follower/follower-config.ts';
 import { createLogger } from '../../runtime/log/logger.ts';
 import { isDirectory, readConfigFile, readJson } from '../../runtime/scheduler/config-file.ts';
 import { readSetup, readValues, SetupError } from './setup.ts';
@@ -50,7 +52,7 @@ export async function connectionDefaults(
   mayAskMaster: boolean,
   clock: Clock,
 ): Promise<ConnectionDefaults> {
-  const { options } = await readSetup(directory);
+  const { options } = await readSetup(directory, [], { needsMaster: false });
   return {
     frameworkName: options.frameworkName,
     etcdPasswordFile: options.etcdPasswordFile,
@@ -61,17 +63,19 @@ export async function connectionDefaults(
 
 /** Returns the address and the token of the follower that has this directory. */
 export async function followerDefaults(directory: string): Promise<Values> {
-  const { listen, port, apiTokenFile } = await readFollowOptions(directory);
+  const { listen, port, apiTokenFile } = await readStoredFollowOptions(directory);
   return { scheduler: localUrlOf({ listen, port, tls: 'off' }), tokenFile: apiTokenFile };
 }
 
 /** Only the follower's own endpoints get its certificate and its password. */
 export async function etcdAccessDefaults(directory: string, endpoints: readonly string[]): Promise<Values> {
-  const options = await readFollowOptions(directory);
-  const own = endpointUrls(options);
-  if (!endpointUrls({ ...options, endpoints }).every((url) => own.includes(url))) return {};
-
+  const options = await readStoredFollowOptions(directory);
   const { cacert, cert, key, etcdUser, etcdPasswordFile } = options;
+  // Nothing shows that these endpoints are its own, and a certificate, unlike a password, gives no secret away.
+  if (options.endpoints === null) return { cacert, cert, key };
+
+  const own = endpointUrls({ ...options, endpoints: options.endpoints });
+  if (!endpointUrls({ ...options, endpoints }).every((url) => own.includes(url))) return {};
   return { cacert, cert, key, etcdUser, etcdPasswordFile };
 }
 
@@ -79,8 +83,8 @@ export async function readLocations(
   directory: string,
 ): Promise<LocationOptions & Pick<SchedulerOptions, 'stateDir'>> {
   return isFollowerDirectory(directory)
-    ? await readFollowOptions(directory)
-    : (await readSetup(directory)).options;
+    ? await readStoredFollowOptions(directory)
+    : (await readSetup(directory, [], { needsMaster: false })).options;
 }
 
 /** Returns the directory's archive, and the key and credentials for the location that the command will open. */
@@ -88,7 +92,13 @@ export async function archiveDefaults(directory: string, given: Partial<ArchiveL
   const options = await readLocations(directory);
   const archive = given.archive ?? options.archive;
   if (archive === null) return {};
-  return { ...(await accessTo({ ...given, archive }, options)), archive: options.archive };
+
+  // A follower needs an archive, so one whose file names none is told of it as this command was.
+  const own = isFollowerDirectory(directory) ? (options.archive ?? archive) : options.archive;
+  return {
+    ...(await accessTo({ ...given, archive }, { ...options, archive: own })),
+    archive: options.archive,
+  };
 }
 
 /** Returns the flags of `backup copy`, by their names in code. */
@@ -249,9 +259,11 @@ export function anchoredProxyValues(
   values: Readonly<Record<string, string>>,
 ): Readonly<Record<string, string>> {
   return Object.fromEntries(
-    Object.entries(values).map(([name, value]) => [
-      name,
-      /-(file|dir)$/.test(name) ? path.resolve(folder, value) : value,
-    ]),
+    Object.entries(values).map(([name, value]) => {
+      const anchored = path.resolve(folder, value);
+      // A text that the option refuses must not become a valid path.
+      const isRefused = objectToPath(value) !== null && !existsSync(anchored);
+      return [name, /-(file|dir)$/.test(name) && !isRefused ? anchored : value];
+    }),
   );
 }

@@ -12,6 +12,7 @@ import {
   type Values,
 } from '../../protocol/options/directory-options.ts';
 import { FILE_KEYS } from '../../protocol/options/option-groups.ts';
+import type { Doubt } from '../../protocol/options/option-reading.ts';
 import { givenOptions, resolveOptions } from '../../protocol/options/option-sources.ts';
 import {
   type GivenOptions,
@@ -43,10 +44,15 @@ export interface Setup {
   readonly options: SchedulerOptions;
   /** The options that name a file in the directory, each with the file's relative path. */
   readonly files: Readonly<Record<string, string>>;
+  readonly doubts?: readonly Doubt[];
 }
 
 /** @param argv options that replace those of the directory. The environment does not count. */
-export async function readSetup(name: string, argv: readonly string[] = []): Promise<Setup> {
+export async function readSetup(
+  name: string,
+  argv: readonly string[] = [],
+  { needsMaster = true } = {},
+): Promise<Setup> {
   const directory = path.resolve(name);
   if (isFollowerDirectory(directory)) throw followerError(directory);
   if (existsSync(path.join(directory, PROXY_FILE)) && !existsSync(path.join(directory, OPTIONS_FILE))) {
@@ -62,7 +68,8 @@ export async function readSetup(name: string, argv: readonly string[] = []): Pro
       ? [[key, path.relative(directory, value)]]
       : [],
   );
-  return { directory, given, options: resolveOptions(inputs).options, files: Object.fromEntries(files) };
+  const { options, doubts } = resolveOptions(inputs, { needsMaster });
+  return { directory, given, options, doubts, files: Object.fromEntries(files) };
 }
 
 function isFile(key: string, name: string): boolean {

@@ -1,4 +1,5 @@
-import { type OptionInputs, OptionsError, resolveOptions } from '../../protocol/options/option-sources.ts';
+import type { OptionInputs } from '../../protocol/options/option-reader.ts';
+import { OptionsError, resolveOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 
 /** Returns `null` for options that a scheduler refuses, because the start that corrects them must go on. */

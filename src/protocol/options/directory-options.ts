@@ -1,8 +1,10 @@
 import path from 'node:path';
 import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
+import { isPathKind } from './mistaken-paths.ts';
 import { roleAndPrincipalOf } from './option-defaults.ts';
 import { findOption } from './option-names.ts';
-import { givenOptions, type OptionInputs, OptionsError } from './option-sources.ts';
+import type { OptionInputs } from './option-reader.ts';
+import { givenOptions, OptionsError } from './option-sources.ts';
 import { type GivenOptions, OPTION_KEYS, OPTIONS, type OptionKey, optionSpec } from './options.ts';
 
 /* How the options in a cluster's directory differ from those in any other file. */
@@ -31,7 +33,7 @@ export function valuesOf(given: Partial<GivenOptions>): Readonly<Record<string, 
 
 export function isLocalPath(key: OptionKey, value: unknown): value is string {
   const { name, kind } = optionSpec(key);
-  if (typeof value !== 'string' || !['path', 'location'].includes(kind.name)) return false;
+  if (typeof value !== 'string' || !isPathKind(kind)) return false;
   const isInPath = /-(command|binary)$/.test(name) && !value.includes('/');
   // A text that the option refuses, such as `~/key` or `host:/backups`, must not become a valid path.
   return !isInPath && !/^([\w.-]+:\/|~|\s*$)/.test(value) && kind.isSecret?.(value) !== true;

@@ -1,6 +1,6 @@
 import { hasPort, parseHttpAddress, portOf } from '../../base/http-address.ts';
-import { type OptionKind, pathKind } from './option-kinds.ts';
-import { option, variable } from './option-spec.ts';
+import { type OptionKind, pathKind, splitList } from './option-kinds.ts';
+import { etcdctl, option } from './option-spec.ts';
 
 const CLIENT_PORT = 2379;
 const ENDPOINTS_MAX = 16;
@@ -16,12 +16,13 @@ function parseEndpoint(text: string): string | null {
 
 const endpointsKind: OptionKind<readonly string[]> = {
   name: 'URLs',
+  isList: true,
   accepts: `a comma-separated list of up to ${ENDPOINTS_MAX} client addresses, such as https://10.0.0.1:2379 or 10.0.0.1:2379`,
   schema: { type: 'string' },
   parse: (text) => {
     if (/(^|,)\s*unixs?:/.test(text)) return { problem: 'Unix sockets are not supported' };
 
-    const parts = text.split(',');
+    const parts = splitList(text);
     const endpoints = parts.flatMap((part) => parseEndpoint(part) ?? []);
     return endpoints.length === parts.length && parts.length <= ENDPOINTS_MAX ? { value: endpoints } : null;
   },
@@ -48,28 +49,28 @@ export const ETCD_ACCESS_OPTIONS = {
     kind: endpointsKind,
     about:
       'Client addresses of etcd 3.4 or later. One without a scheme uses TLS if --cacert or --cert is set.',
-    aliases: [variable('ETCDCTL_ENDPOINTS')],
+    aliases: [etcdctl('ETCDCTL_ENDPOINTS')],
   }),
   cacert: option({
     name: 'cacert',
     kind: pathKind,
     whenAbsent: 'the system’s CAs',
     about: 'PEM file with the CA of the etcd at --endpoints.',
-    aliases: [variable('ETCDCTL_CACERT')],
+    aliases: [etcdctl('ETCDCTL_CACERT')],
   }),
   cert: option({
     name: 'cert',
     kind: pathKind,
     whenAbsent: 'etcd asks for no certificate',
     about: 'PEM file with a client certificate for the etcd at --endpoints.',
-    aliases: [variable('ETCDCTL_CERT')],
+    aliases: [etcdctl('ETCDCTL_CERT')],
   }),
   key: option({
     name: 'key',
     kind: pathKind,
     whenAbsent: 'the key is in --cert',
     about: 'PEM file with the key of --cert, without a passphrase.',
-    aliases: [variable('ETCDCTL_KEY')],
+    aliases: [etcdctl('ETCDCTL_KEY')],
   }),
   etcdUser: option({
     name: 'etcd-user',

@@ -2,6 +2,7 @@ import { URL_EXAMPLES } from '../stores/store-kinds.ts';
 import { ARCHIVE_OPTIONS, archiveLocationKind } from './archive-options.ts';
 import { ETCD_ACCESS_OPTIONS } from './etcd-access-options.ts';
 import { type OptionSpec, option } from './option-spec.ts';
+import type { OptionTable } from './option-table.ts';
 import { OPTIONS } from './options.ts';
 
 /** The options of `backup follow` in a configuration directory. */
@@ -14,7 +15,7 @@ export const UNIT_STATE_DIR = '/var/lib/etcd-mesos-follower';
 const { rehearseInto: _, restoreWithNewCa: __, ...UPKEEP_OPTIONS } = ARCHIVE_OPTIONS;
 
 /** The options of `backup follow`. Those that the scheduler has too differ only in their defaults and descriptions. */
-export const FOLLOWER_OPTIONS = {
+const FOLLOWER_OPTIONS = {
   ...ETCD_ACCESS_OPTIONS,
   etcdPasswordFile: {
     ...OPTIONS.etcdPasswordFile,
@@ -76,13 +77,27 @@ type Value<Spec> =
 /** The options with all defaults applied. */
 export type FollowOptions = { readonly [Key in keyof Table]: Value<Table[Key]> };
 
-/** The rows with their value types erased, for code that handles all options alike. */
-export const FOLLOWER_SPECS = Object.entries(FOLLOWER_OPTIONS) as readonly [
-  keyof Table,
-  OptionSpec<unknown>,
-][];
+/** etcdctl reads or has read these, so people expect them to count. */
+const UNREAD_VARIABLES = {
+  ETCDCTL_USER: 'use --etcd-user and --etcd-password-file',
+  ETCDCTL_PASSWORD: 'use --etcd-password-file',
+  ETCDCTL_ENDPOINT: 'use ETCDCTL_ENDPOINTS',
+  ETCDCTL_CA_FILE: 'use ETCDCTL_CACERT',
+  ETCDCTL_CERT_FILE: 'use ETCDCTL_CERT',
+  ETCDCTL_KEY_FILE: 'use ETCDCTL_KEY',
+  ETCDCTL_INSECURE_SKIP_TLS_VERIFY: 'etcd’s certificate is always verified',
+};
 
-/** Returns the name of etcdctl's variable for this option. The other aliases are for the schedulers of old packages. */
-export function findEtcdctlVariable({ aliases }: OptionSpec<unknown>): string | undefined {
-  return aliases.find(({ name }) => name.startsWith('ETCDCTL_'))?.name;
+/** The other aliases are for the schedulers of old packages. */
+function withEtcdctlAliases(spec: OptionSpec<unknown>): OptionSpec<unknown> {
+  return { ...spec, aliases: spec.aliases.filter(({ isLastResort }) => isLastResort === true) };
 }
+
+export const FOLLOWER_TABLE: OptionTable = {
+  command: 'backup follow',
+  specs: Object.fromEntries(
+    Object.entries(FOLLOWER_OPTIONS).map(([key, spec]) => [key, withEtcdctlAliases(spec)]),
+  ),
+  retired: Object.entries(UNREAD_VARIABLES).map(([name, why]) => ({ in: 'environment', name, why })),
+  isLenient: true,
+};

@@ -1,14 +1,15 @@
 import { parseHttpAddress, portOf } from '../../base/http-address.ts';
 import { OLD_URLS_MAX } from '../record/move.ts';
-import { matching, type OptionKind, pathKind } from './option-kinds.ts';
+import { matching, type OptionKind, pathKind, splitList } from './option-kinds.ts';
 import { option } from './option-spec.ts';
 
 const oldUrlsKind: OptionKind<readonly string[]> = {
   name: 'URLs',
+  isList: true,
   accepts: `a comma-separated list of up to ${OLD_URLS_MAX} client URLs with their ports, such as https://10.0.0.1:2379`,
   schema: matching(/^https?:\/\/[^,@\s]+(, ?https?:\/\/[^,@\s]+)*$/),
   parse: (text) => {
-    const parts = text.split(',').map((part) => part.trim());
+    const parts = splitList(text);
     const urls = parts.flatMap((part) => {
       const url = /^https?:\/\/[^/]+:\d+\/?$/i.test(part) ? parseHttpAddress(part, 0) : null;
       if (url === null) return [];

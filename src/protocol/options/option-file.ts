@@ -1,7 +1,8 @@
+import { command, sentences } from '../../base/message.ts';
 import { excerpt } from '../../base/printable-text.ts';
-import { findOption } from './option-names.ts';
-import { type Entry, type Findings, type Given, parseRawOption } from './option-reading.ts';
-import { optionSpec } from './options.ts';
+import { findInTable } from './option-names.ts';
+import { type Entry, parseRawOption, type Reading } from './option-reading.ts';
+import type { OptionTable } from './option-table.ts';
 
 /** A parsed options file. The file name is used in error messages. */
 export interface OptionFile {
@@ -15,40 +16,40 @@ const DEPTH_MAX = 5;
 const KEYS_MAX = 1000;
 
 /** Reads options from a parsed file. Nested keys are joined with dots, as in the DC/OS option `node.count`. */
-export function readOptionFile(
+export function readOptionFile<Key extends string>(
   { name: fileName, content }: OptionFile,
-  environment: Given['environment'],
-  findings: Findings,
-): readonly Entry[] {
-  const leaves: Leaf[] = [];
-  collectLeaves(content, '', leaves, 0);
+  reading: Reading<Key>,
+): readonly Entry<Key>[] {
+  const { table, findings } = reading;
+  const leaves = listLeaves(table, content, '', 0);
   if (leaves.length > KEYS_MAX) {
     findings.problems.push({
       code: 'unknown',
       where: fileName,
       message: `${fileName} has ${leaves.length} keys; the maximum is ${KEYS_MAX}`,
-      hint: 'Check that this is the file with the scheduler’s options; see docs/reference/options.md.',
+      hint: sentences`Check that this is the file with the options. See ${command(`${table.command} --help`)}.`,
     });
     return [];
   }
-  const entries: Entry[] = [];
+  const entries: Entry<Key>[] = [];
   for (const [name, value] of leaves) {
     // Treat an empty string as unset, because deployment templates render missing values as empty strings.
     if (value === '') continue;
     const where = name === '' ? fileName : `${excerpt(name)} in ${fileName}`;
-    const found = findOption('file', name);
-    const fromJson = found === null ? undefined : optionSpec(found.option).kind.fromJson;
+    const found = findInTable(table, 'file', name);
+    if (value === null && found !== null && table.isLenient) continue;
+    const fromJson = found === null ? undefined : table.specs[found.option].kind.fromJson;
     const text = fromJson?.(value) ?? valueText(value);
     if (name === '' || text === null) {
       findings.problems.push({
         code: 'bad-value',
         where,
         message: `${where} must be ${name === '' ? 'a JSON object' : 'a string, a number, true or false'}, not ${excerpt(JSON.stringify(value))}`,
-        hint: 'The file must contain a JSON object with option names as keys, such as {"cluster-size": 3}.',
+        hint: 'The file must contain a JSON object with option names as keys, such as {"archive": "/srv/backups"}.',
       });
       continue;
     }
-    const entry = parseRawOption({ source: 'file', name, where, text, environment }, findings);
+    const entry = parseRawOption({ source: 'file', name, where, text }, reading);
     if (entry !== null) entries.push(entry);
   }
   return entries;
@@ -56,18 +57,16 @@ export function readOptionFile(
 
 type Leaf = readonly [name: string, value: unknown];
 
-function collectLeaves(value: unknown, path: string, leaves: Leaf[], depth: number): void {
+function listLeaves(table: OptionTable, value: unknown, path: string, depth: number): readonly Leaf[] {
   const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
-  if (!isObject || depth >= DEPTH_MAX) {
-    leaves.push([path, value]);
-    return;
-  }
+  if (!isObject || depth >= DEPTH_MAX) return [[path, value]];
+
   const entries = Object.entries(value);
   // If an option is set to `{}`, keep that value so that validation rejects it.
-  if (entries.length === 0 && findOption('file', path) !== null) leaves.push([path, value]);
-  for (const [name, inner] of entries) {
-    collectLeaves(inner, path === '' ? name : `${path}.${name}`, leaves, depth + 1);
-  }
+  if (entries.length === 0 && findInTable(table, 'file', path) !== null) return [[path, value]];
+  return entries.flatMap(([name, inner]) =>
+    listLeaves(table, inner, path === '' ? name : `${path}.${name}`, depth + 1),
+  );
 }
 
 export function valueText(value: unknown): string | null {

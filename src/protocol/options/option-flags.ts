@@ -1,26 +1,26 @@
 import { command, sentences } from '../../base/message.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { ETCD_TUNING } from './etcd-tuning.ts';
-import { type Entry, type Findings, type Given, parseRawOption, withoutValue } from './option-reading.ts';
+import { type Entry, type Findings, parseRawOption, type Reading, withoutValue } from './option-reading.ts';
 
 const ARGUMENTS_MAX = 1000;
 
 /** Parses the command-line options. The `--config` file is read separately. */
-export function readFlags(
+export function readFlags<Key extends string>(
   argv: readonly string[],
-  environment: Given['environment'],
-  findings: Findings,
-): readonly Entry[] {
+  reading: Reading<Key>,
+): readonly Entry<Key>[] {
+  const { table, findings } = reading;
   if (argv.length > ARGUMENTS_MAX) {
     findings.problems.push({
       code: 'unknown',
       where: 'the command line',
       message: `the command line has ${argv.length} arguments; the maximum is ${ARGUMENTS_MAX}`,
-      hint: sentences`See ${command('scheduler --help')}.`,
+      hint: sentences`See ${command(`${table.command} --help`)}.`,
     });
     return [];
   }
-  const entries: Entry[] = [];
+  const entries: Entry<Key>[] = [];
   let config: string | null = null;
   for (const { name, text, spelled } of splitFlags(argv, findings)) {
     // The DC/OS package from 2015 passes every flag, even unset ones. Treat an empty `-name=` as unset.
@@ -32,7 +32,7 @@ export function readFlags(
       config = text;
       continue;
     }
-    const entry = parseRawOption({ source: 'flag', name, where: spelled, text, environment }, findings);
+    const entry = parseRawOption({ source: 'flag', name, where: spelled, text }, reading);
     if (entry !== null) entries.push(entry);
   }
   return entries;

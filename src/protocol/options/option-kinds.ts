@@ -39,6 +39,8 @@ export interface OptionKind<T> {
   fromJson?(value: unknown): string | null;
   /** Whether the value is a secret, which must never be printed or passed as a flag. Defaults to false. */
   isSecret?(text: string): boolean;
+  /** Whether the value is a comma-separated list, to which a repeated flag adds. */
+  readonly isList?: true;
   /** The value to use if the flag has no argument. If unset, the flag requires an argument. */
   readonly whenAlone?: string;
   /** The inverse of {@link parse}. */
@@ -51,6 +53,27 @@ export interface Objection {
   readonly problem: string;
   readonly hint?: Message | undefined;
 }
+
+/** Splits at commas. As in etcdctl, the list may end with one, which a shell loop often leaves. */
+export function splitList(text: string): readonly string[] {
+  return text
+    .replace(/,\s*$/, '')
+    .split(',')
+    .map((part) => part.trim());
+}
+
+/** Adds up the values of a repeated flag. Returns `null` unless they make one valid list. */
+export function joinLists<T>(kind: OptionKind<T>, texts: readonly string[]): { readonly value: T } | null {
+  if (kind.isList !== true) return null;
+
+  const parts = new Set(texts.flatMap(splitList));
+  const parsed = kind.parse([...parts].join(','));
+  return parsed !== null && 'value' in parsed ? parsed : null;
+}
+
+/** Names no value, because one may hold a secret. */
+export const describeRepetition = (flag: string): string =>
+  `${flag} is set twice, and only its last value counts`;
 
 export function textKind(pattern: RegExp, accepts: string): OptionKind<string> {
   return {
@@ -258,6 +281,7 @@ export const zooKeeperKind: OptionKind<string> = {
 /** Accepts either a list of master URLs or the ZooKeeper address that the masters use for leader election. */
 export const mastersKind: OptionKind<readonly string[]> = {
   name: 'URLs',
+  isList: true,
   accepts:
     `a comma-separated list of up to ${MASTERS_MAX} Mesos master addresses, such as ` +
     `10.0.0.1:5050 or https://example/mesos; or the masters’ ZooKeeper address, such as ` +
@@ -270,7 +294,7 @@ export const mastersKind: OptionKind<readonly string[]> = {
       const isUsable = url !== null && url.path !== '/' && !url.path.includes(',');
       return isUsable ? { value: [formatZooKeeperUrl(url)] } : null;
     }
-    const masters = text.split(',').map(masterUrls);
+    const masters = splitList(text).map(masterUrls);
     if (masters.length > MASTERS_MAX) return null;
     const known = masters.filter((urls) => urls !== null);
     return known.length === masters.length ? { value: [...new Set(known.flat())] } : null;

@@ -4,9 +4,10 @@ import { excerpt } from '../../base/printable-text.ts';
 import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { nearest } from './near-name.ts';
 import type { Objection, OptionKind } from './option-kinds.ts';
-import { findOption, findRetired, namesOf, type Source } from './option-names.ts';
+import { findInTable, findOption, findRetired, namesOf, type Source } from './option-names.ts';
 import { defaultOf, isRequired, type OptionAlias, type OptionSpec } from './option-spec.ts';
-import { type OptionKey, optionSpec, variableOf } from './options.ts';
+import type { OptionTable } from './option-table.ts';
+import { variableOf } from './options.ts';
 
 /** An invalid option, or a conflict between several options. */
 export interface OptionProblem {
@@ -24,23 +25,42 @@ export function contradiction(where: string, message: string, hint: string): Opt
   return { code: 'contradiction', where, message, hint };
 }
 
+/** A mistake with which an earlier release has started. Only a service that has already run with it may go on. */
+export interface Doubt extends OptionProblem {
+  /** Set if the mistake is this value of a path option. */
+  readonly path?: { readonly option: string; readonly value: string };
+}
+
 /** Collects problems and warnings while options are read. */
 export interface Findings {
   readonly problems: OptionProblem[];
+  readonly doubts: Doubt[];
   readonly warnings: string[];
 }
 
+export const createFindings = (): Findings => ({ problems: [], doubts: [], warnings: [] });
+
+/** What holds for all values that one service reads. */
+export interface Reading<Key extends string = string> {
+  readonly table: OptionTable<Key>;
+  /** Used to expand port variables such as `$PORT0`. */
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly findings: Findings;
+}
+
 /** An option value parsed from a flag, an environment variable or the options file. */
-export interface Entry {
-  readonly option: OptionKey;
+export interface Entry<Key extends string = string> {
+  readonly option: Key;
+  readonly source: Source;
   /** See {@link OptionProblem.where}. */
   readonly where: string;
   readonly text: string;
   readonly value: unknown;
   readonly weak: boolean;
+  readonly isLastResort: boolean;
   /**
    * The parse error, or `null` if the value is valid. An invalid environment variable may belong to another program.
-   * Its error is therefore ignored if another setting overrides the variable.
+   * Its error is therefore ignored if another setting overrides it, and so is any error of a lenient table.
    */
   readonly problem: OptionProblem | null;
 }
@@ -53,51 +73,50 @@ export interface Given {
   readonly where: string;
   /** `null` for a flag without a value. */
   readonly text: string | null;
-  /** Used to expand port variables such as `$PORT0`. */
-  readonly environment: Readonly<Record<string, string | undefined>>;
 }
 
 /** After this many problems, "did you mean" hints are omitted, because the user probably gave the wrong file. */
 const NEAREST_MAX = 20;
 
 /** Parses one value. If the value is unusable, adds a problem or warning to `findings` and returns `null`. */
-export function parseRawOption(given: Given, findings: Findings): Entry | null {
+export function parseRawOption<Key extends string>(given: Given, reading: Reading<Key>): Entry<Key> | null {
   const { source, name, where } = given;
-  const found = findOption(source, name);
+  const { table, findings } = reading;
+  const found = findInTable(table, source, name);
   if (found === null) {
-    noteUnknown(given, findings);
+    noteUnknown(given, reading);
     return null;
   }
   const { option, alias } = found;
-  const { kind } = optionSpec(option);
+  const spec = table.specs[option];
+  const { kind } = spec;
   const written = given.text ?? (alias?.reading === 'auto-reseed-2015' ? 'true' : (kind.whenAlone ?? null));
   if (written === null) {
     findings.problems.push(withoutValue(where, kind.accepts));
     return null;
   }
   const isSecret = kind.isSecret?.(written) === true;
-  if (source === 'flag' && isSecret) {
-    findings.problems.push(secretInFlag(option, where));
+  if (source === 'flag' && isSecret && kind.name !== 'text') {
+    findings.problems.push(secretInFlag(spec, where));
     return null;
   }
   // Values from a file with Windows line endings may end with \r.
   const line = written.replace(/[\r\n]+$/, '');
-  const text = isSecret ? line : withPorts({ ...given, text: line }, findings);
+  const text = isSecret ? line : withPorts(line, where, reading);
   if (text === null || isUnfitDefault(alias, where, text, findings)) return null;
   const parsed = kind.parse(rewrite(text, alias, where, findings));
-  const entry = { option, where, text, weak: alias?.weak === true };
+  const isLastResort = alias?.isLastResort === true;
+  const entry = { option, source, where, text, weak: alias?.weak === true, isLastResort };
   if (parsed !== null && 'value' in parsed) return { ...entry, value: parsed.value, problem: null };
-  const problem = badValue(optionSpec(option), where, text, parsed);
-  if (source === 'environment' && alias !== null) return { ...entry, value: null, problem };
+  const problem = badValue(spec, where, text, parsed);
+  const mayBeOverridden = table.isLenient || (source === 'environment' && alias !== null);
+  if (mayBeOverridden) return { ...entry, value: null, problem };
   findings.problems.push(problem);
   return null;
 }
 
 /** Expands port variables such as `$PORT0`, because Marathon does not. Returns `null` if a variable is unset. */
-function withPorts(
-  { text, where, environment }: Given & { readonly text: string },
-  { warnings }: Findings,
-): string | null {
+function withPorts(text: string, where: string, { environment, findings }: Reading): string | null {
   const missing: string[] = [];
   const filled = text.replace(/\$\{?(PORT(?:\d{1,3}|_[A-Z0-9_]+))\}?/g, (_, name: string) => {
     const port = environment[name] ?? '';
@@ -105,7 +124,7 @@ function withPorts(
     return port;
   });
   if (missing.length === 0) return filled;
-  warnings.push(
+  findings.warnings.push(
     `${where} is "${excerpt(hideCredentials(text))}", which is ignored because the environment does not set ${missing.join(' or ')}`,
   );
   return null;
@@ -125,9 +144,10 @@ function isUnfitDefault(
   return true;
 }
 
-function noteUnknown({ source, name: spelled, where, text }: Given, { problems, warnings }: Findings): void {
+function noteUnknown({ source, name: spelled, where, text }: Given, { table, findings }: Reading): void {
+  const { problems, doubts, warnings } = findings;
   const name = spelled.replace(/^-/, '');
-  const retired = findRetired(source, name);
+  const retired = findRetired(source, name, table);
   if (retired?.rejects?.value.test(text?.trim() ?? '') === true) {
     const message = `${where} is "${excerpt(text ?? '')}", which this release does not support: ${retired.why}`;
     problems.push({ code: 'bad-value', where, message, hint: retired.rejects.hint });
@@ -137,21 +157,21 @@ function noteUnknown({ source, name: spelled, where, text }: Given, { problems, 
     warnings.push(`${where} has no effect: ${retired.why}`);
     return;
   }
-  const near = problems.length < NEAREST_MAX ? nearest(name, namesOf(source)) : null;
+  // A shell may have the scheduler's variables while it starts another service.
+  const isSchedulers = source === 'environment' && findOption(source, name) !== null;
+  const maySuggest = !isSchedulers && problems.length + doubts.length < NEAREST_MAX;
+  const near = maySuggest ? nearest(name, namesOf(table, source)) : null;
   // Other tools may also set ETCD_MESOS_*, so an unknown variable is an error only if it looks like a typo.
   if (source === 'environment' && near === null) {
     warnings.push(`${where} is ignored because it is not a known option`);
     return;
   }
-  problems.push({
-    code: 'unknown',
-    where,
-    message: `unknown option ${where}`,
-    hint:
-      near === null
-        ? sentences`See ${command('scheduler --help')}.`
-        : sentences`Did you mean ${source === 'flag' ? `--${near}` : near}? See ${command('scheduler --help')}.`,
-  });
+
+  const help = sentences`See ${command(`${table.command} --help`)}.`;
+  const hint =
+    near === null ? help : sentences`Did you mean ${source === 'flag' ? `--${near}` : near}? ${help}`;
+  const list = source === 'environment' && table.isLenient ? doubts : problems;
+  list.push({ code: 'unknown', where, message: `unknown option ${where}`, hint });
 }
 
 /** Converts the value of a legacy option to the format that the current option expects. */
@@ -204,8 +224,7 @@ export function withoutValue(where: string, accepts: string): OptionProblem {
 }
 
 /** Secrets are rejected in flags because every user on the machine can read the command line. */
-function secretInFlag(option: OptionKey, where: string): OptionProblem {
-  const { kind, name } = optionSpec(option);
+function secretInFlag({ kind, name }: OptionSpec<unknown>, where: string): OptionProblem {
   if (kind.name === 'secret') {
     return {
       code: 'bad-value',
@@ -222,7 +241,7 @@ function secretInFlag(option: OptionKey, where: string): OptionProblem {
   };
 }
 
-export function badValue(
+function badValue(
   spec: OptionSpec<unknown>,
   where: string,
   text: string,

@@ -43,6 +43,8 @@ export interface OptionAlias {
   readonly reading?: AliasReading;
   /** Whether the option's other names override this alias. Used for aliases that the platform sets automatically. */
   readonly weak?: boolean;
+  /** Whether even the options file overrides this variable, which a shell may have for another cluster. */
+  readonly isLastResort?: boolean;
   /** The alias applies only if this environment variable is also set. This avoids clashes with other programs. */
   readonly beside?: string;
   /** The default from an older package, if that value is too small for a member. The current default replaces it. */
@@ -68,6 +70,7 @@ export const variable2019 = (name: string, reading?: AliasReading): OptionAlias 
   ...variable(name, reading),
   beside: VARIABLE_OF_2019,
 });
+export const etcdctl = (name: string): OptionAlias => ({ ...variable(name), isLastResort: true });
 export const platform = (name: string): OptionAlias => ({ in: 'environment', name, weak: true });
 
 function alias(source: OptionAlias['in'], name: string, reading?: AliasReading): OptionAlias {

@@ -8,7 +8,7 @@ import { drillHistorySchema } from '../../protocol/api/drill-routes.ts';
 import { recoveriesAnswerSchema, WHOLE_REPORTS } from '../../protocol/api/recoveries.ts';
 import { timelineSchema } from '../../protocol/api/timeline.ts';
 import { publishedViewSchema } from '../../protocol/api/view.ts';
-import type { OptionInputs } from '../../protocol/options/option-sources.ts';
+import type { OptionInputs } from '../../protocol/options/option-reader.ts';
 import { type ShareableLog, shareableOwnLog, shareableText } from '../../protocol/shareable-log.ts';
 import { readDirectOptions } from '../direct/direct-status.ts';
 import { findMembers } from '../direct/find-members.ts';

@@ -3,7 +3,8 @@ import { describeError } from '../../base/errors.ts';
 import type { ClientIdentity } from '../../etcd/port.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { MembersError } from '../../protocol/members-port.ts';
-import { type OptionInputs, OptionsError, resolveOptions } from '../../protocol/options/option-sources.ts';
+import type { OptionInputs } from '../../protocol/options/option-reader.ts';
+import { resolveOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
 import { FRESH_MS } from '../../reconcile/observation.ts';
@@ -79,16 +80,7 @@ export async function readDirectStatus(
 /** Resolves the scheduler's options. `masterUrls` is empty if no master is configured. */
 export async function readDirectOptions(given: Omit<OptionInputs, 'file'>): Promise<SchedulerOptions> {
   const inputs = { ...given, file: await readConfigFile(given) };
-  try {
-    return resolveOptions(inputs).options;
-  } catch (error) {
-    const lacksMaster =
-      error instanceof OptionsError &&
-      error.problems.some(({ code, where }) => code === 'missing' && where === '--master');
-    if (!lacksMaster) throw error;
-    const { options } = resolveOptions({ ...inputs, argv: ['--master=unused.invalid', ...inputs.argv] });
-    return { ...options, masterUrls: [] };
-  }
+  return resolveOptions(inputs, { needsMaster: false }).options;
 }
 
 async function askMember(

@@ -2,8 +2,14 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { OPTIONS_FILE } from '../../protocol/options/directory-options.ts';
 import { FOLLOWER_FILE, type FollowOptions } from '../../protocol/options/follower-options.ts';
-import { type FollowerInputs, resolveFollowOptions } from '../../protocol/options/follower-sources.ts';
+import {
+  resolveFollowOptions,
+  resolveStoredFollowOptions,
+  type StoredFollowOptions,
+} from '../../protocol/options/follower-rules.ts';
 import type { OptionFile } from '../../protocol/options/option-file.ts';
+import type { OptionInputs } from '../../protocol/options/option-reader.ts';
+import type { ResolvedOptions } from '../../protocol/options/option-sources.ts';
 import { stateHome } from '../machine/state-home.ts';
 import { assertMayEnter, isDirectory, readJson } from '../scheduler/config-file.ts';
 import { StartError } from '../start-error.ts';
@@ -15,10 +21,15 @@ export function isFollowerDirectory(directory: string): boolean {
 /** Rejects with a {@link StartError} or an `OptionsError`. */
 export async function readFollowOptions(
   directory: string | undefined,
-  given: Pick<FollowerInputs, 'flags' | 'environment'> = { flags: {}, environment: {} },
-): Promise<FollowOptions> {
+  given: Omit<OptionInputs, 'file'>,
+): Promise<ResolvedOptions<FollowOptions>> {
   const file = directory === undefined ? null : await readFollowerFile(directory);
-  return resolveFollowOptions({ ...given, file, defaultStateDir: defaultFollowerStateDir() });
+  return resolveFollowOptions({ ...given, file }, defaultFollowerStateDir());
+}
+
+/** For the other commands. Rejects like {@link readFollowOptions}. */
+export async function readStoredFollowOptions(directory: string): Promise<StoredFollowOptions> {
+  return resolveStoredFollowOptions(await readFollowerFile(directory), defaultFollowerStateDir());
 }
 
 export function defaultFollowerStateDir(): string {

@@ -10,22 +10,28 @@ import { ETCD_QUOTA_DEFAULT_BYTES } from '../../etcd/quota.ts';
 import { Follower } from '../../framework/follower/follower.ts';
 import type { FollowerOptions } from '../../framework/follower/follower-ports.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
+import type { ResolvedOptions } from '../../protocol/options/option-sources.ts';
+import { showsArchive } from '../archive/archive-presence.ts';
 import { type BackupDisk, diskWarningsOf, watchBackupDisks } from '../archive/backup-disks.ts';
 import { createArchiveAccess } from '../archive/scheduler-archive.ts';
+import { placeOf } from '../archive/scheduler-places.ts';
 import { probeEtcd } from '../http/etcd-probe.ts';
 import { type ExternalEtcd, openExternalEtcd } from '../http/external-etcd.ts';
 import { createLogger } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
+import { admitDoubts } from '../option-doubts.ts';
 import { StartError } from '../start-error.ts';
 import { openFileStateStore } from '../state/file-state-store.ts';
 import { startFollowerServer } from './follower-server.ts';
-import { loadFollowerState } from './follower-state.ts';
+import { loadFollowerState, readKnownArchive } from './follower-state.ts';
 import { openKeyFiles } from './key-files.ts';
 import { createOtherClocks } from './other-clocks.ts';
 
 interface Parts {
   readonly options: FollowOptions;
+  /** The mistakes in the options with which this follower has run before. */
+  readonly mistakes: readonly Finding[];
   readonly etcd: ExternalEtcd;
   readonly clock: Clock;
   readonly log: Logger;
@@ -36,20 +42,35 @@ const AUTH_MS = 15_000;
 const PROBE_AGAIN_MS = 2_000;
 
 /** Runs `etcd-mesos backup follow` until `signal` aborts. Use `exitCodeOf` to map a rejection to an exit code. */
-export async function runFollower(options: FollowOptions, signal: AbortSignal): Promise<void> {
+export async function runFollower(
+  resolved: ResolvedOptions<FollowOptions>,
+  signal: AbortSignal,
+): Promise<void> {
+  const { options, warnings, doubts } = resolved;
   const clock = createSystemClock();
+  const mistakes = admitDoubts(doubts, doubts.length > 0 && (await hasArchive(options, clock)));
+
   const log = createLogger({ level: options.logLevel });
   log.info('follower starts', { version: VERSION, build: BUILD_ID, node: process.version, pid: process.pid });
+  for (const warning of [...warnings, ...mistakes.map(({ message }) => String(message))])
+    log.warn('option', { warning });
 
   const etcd = await openExternalEtcd(options, clock, log);
   try {
-    await serve({ options, etcd, clock, log }, signal);
+    await serve({ options, mistakes, etcd, clock, log }, signal);
   } catch (error) {
     if (error !== signal.reason) throw error;
   } finally {
     await etcd.close();
   }
   log.info('follower stopped');
+}
+
+/** The state answers first, because the location may be away. */
+async function hasArchive(options: FollowOptions, clock: Clock): Promise<boolean> {
+  const location = placeOf(options.archive, options);
+  const known = await readKnownArchive(options.stateDir).catch(() => null);
+  return known?.place === location.archive || (await showsArchive(location, clock));
 }
 
 async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
@@ -61,7 +82,7 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
   const stop = new AbortController();
   const watching = keyFiles.watch(stop.signal);
   const diskFindings = watchDisks(parts, stop.signal);
-  const findings = (): readonly Finding[] => [...keyFiles.warnings(), ...diskFindings()];
+  const findings = (): readonly Finding[] => [...parts.mistakes, ...keyFiles.warnings(), ...diskFindings()];
 
   try {
     const ids = createSystemIds();

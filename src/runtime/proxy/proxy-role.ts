@@ -51,11 +51,19 @@ const STATUS_FLAGS = { host: '--listen-metrics-urls', port: '--listen-metrics-ur
 /** Few enough to fit into the open files that the proxy keeps for itself. */
 const STATUS_CONNECTIONS_MAX = 32;
 
-/** Runs `etcd-mesos proxy` until `signal` aborts. Rejects only during startup. */
-export async function runProxy(options: ProxyRoleOptions, signal: AbortSignal): Promise<void> {
+/**
+ * Runs `etcd-mesos proxy` until `signal` aborts. Rejects only during startup.
+ * @param mistakes warnings about the options
+ */
+export async function runProxy(
+  options: ProxyRoleOptions,
+  signal: AbortSignal,
+  mistakes: readonly string[] = [],
+): Promise<void> {
   const log = createLogger({ level: options.logLevel });
   const savedView = savedViewPathOf(options);
   log.info('proxy starts', { version: VERSION, build: BUILD_ID, pid: process.pid, savedView });
+  for (const warning of mistakes) log.warn('option', { warning });
   const certificate = await openCertificate(
     options.tokenFile,
     // Proxies with different tokens must not borrow each other's identity.
@@ -98,6 +106,7 @@ export async function runProxy(options: ProxyRoleOptions, signal: AbortSignal): 
       ...rest,
       warnings: [
         ...warnings,
+        ...mistakes,
         saved.problem(),
         certificate?.problem(),
         rest.tls?.allowsPlain === false ? exposure : null,

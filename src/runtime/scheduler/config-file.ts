@@ -9,7 +9,8 @@ import {
 } from '../../protocol/options/directory-options.ts';
 import { FOLLOWER_FILE } from '../../protocol/options/follower-options.ts';
 import type { OptionFile } from '../../protocol/options/option-file.ts';
-import { configFileOf, type OptionInputs } from '../../protocol/options/option-sources.ts';
+import type { OptionInputs } from '../../protocol/options/option-reader.ts';
+import { configFileOf } from '../../protocol/options/option-sources.ts';
 import { parseLenientJson } from '../../text/json-text.ts';
 import { readTextFile } from '../machine/text-file.ts';
 import { StartError } from '../start-error.ts';

@@ -1,5 +1,6 @@
 import { userInfo } from 'node:os';
-import { type OptionInputs, OptionsError, resolveOptions } from '../../protocol/options/option-sources.ts';
+import type { OptionInputs } from '../../protocol/options/option-reader.ts';
+import { OptionsError, resolveOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import {
   ACCOUNT_IN_SECRET_STORE,

@@ -30,6 +30,8 @@ export interface Monitoring {
 
 export function createMonitoring(parts: {
   readonly options: SchedulerOptions;
+  /** The mistakes in the options with which this scheduler has run before. */
+  readonly mistakes: readonly Finding[];
   readonly recentLog: RecentLines;
   readonly connector: Connector;
   readonly fileWatch: FileWatch | null;
@@ -59,6 +61,7 @@ export function createMonitoring(parts: {
       ...heaps.warnings(),
       ...proxies.warnings(),
       ...ofBackupDisks,
+      ...parts.mistakes,
       ...(hasLeader ? leftOverIn(options) : []),
     ],
     files: () => fileWatch?.files(),

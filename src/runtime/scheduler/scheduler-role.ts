@@ -1,3 +1,4 @@
+import type { Finding } from '../../assessment/problems.ts';
 import { BUILD, BUILD_ID, VERSION } from '../../base/build.ts';
 import { option, sentences } from '../../base/message.ts';
 import { type Clock, type HttpTransport, type Logger, StateStoreError } from '../../base/ports.ts';
@@ -32,6 +33,7 @@ import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
 import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
 import { createSystemRandom } from '../machine/random.ts';
+import { admitDoubts } from '../option-doubts.ts';
 import { openPasswordFile } from '../password/password-file.ts';
 import { withFormerPath } from '../state/former-path.ts';
 import { isInSandbox, type PlacedOptions, spoolKeyOf } from '../state/sandbox.ts';
@@ -76,7 +78,8 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
     throw error;
   });
   if (resolved === null) return;
-  const { options, warnings } = resolved;
+  const { options, warnings, doubts } = resolved;
+  const mistakes = admitDoubts(doubts);
   const recentLog = createRecentLines(SCHEDULER_LOG_LINES);
   const log = createLogger({ level: options.logLevel, onLine: recentLog.add });
   log.info('scheduler starts', {
@@ -85,7 +88,8 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
     node: process.version,
     pid: process.pid,
   });
-  for (const warning of warnings) log.warn('option', { warning });
+  for (const warning of [...warnings, ...mistakes.map(({ message }) => String(message))])
+    log.warn('option', { warning });
 
   try {
     const ownKey = await readOwnKey(options.orderKeyFile, inputs.environment);
@@ -95,7 +99,7 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
     const hosted = { ...placed, isInSandbox: await isInSandbox(options.stateDir, sandbox) };
     const installation = readInstallation(inputs.environment);
     const deployment = readDeployment(inputs.environment);
-    const given = { log, recentLog, wrapPorts, ownKey, sandbox, installation, deployment };
+    const given = { log, recentLog, wrapPorts, ownKey, sandbox, installation, deployment, mistakes };
     while ((await runWith(hosted, given, stop.signal)) === 'again')
       log.info('scheduler starts again after the uninstall');
   } catch (error) {
@@ -119,7 +123,10 @@ async function runWith(
   {
     sandbox,
     ...given
-  }: Pick<Parts, 'log' | 'recentLog' | 'wrapPorts' | 'installation' | 'deployment' | 'ownKey'> & {
+  }: Pick<
+    Parts,
+    'log' | 'recentLog' | 'wrapPorts' | 'installation' | 'deployment' | 'ownKey' | 'mistakes'
+  > & {
     readonly sandbox: string | undefined;
   },
   signal: AbortSignal,
@@ -203,6 +210,7 @@ async function assertFitForNewCluster(
 
 interface Parts {
   readonly options: PlacedOptions;
+  readonly mistakes: readonly Finding[];
   readonly log: Logger;
   readonly recentLog: RecentLines;
   readonly installation: Installation;

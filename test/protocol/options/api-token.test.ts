@@ -1,9 +1,6 @@
 import { expect, test } from 'vitest';
-import {
-  type OptionInputs,
-  type ResolvedOptions,
-  resolveOptions,
-} from '../../../src/protocol/options/option-sources.ts';
+import type { OptionInputs } from '../../../src/protocol/options/option-reader.ts';
+import { type ResolvedOptions, resolveOptions } from '../../../src/protocol/options/option-sources.ts';
 
 function resolve({ argv = [], environment = {}, file = null }: Partial<OptionInputs>): ResolvedOptions {
   return resolveOptions({ argv: ['--master=10.0.0.1:5050', ...argv], environment, file });

@@ -1,7 +1,7 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { readFollowOptions } from '../../../src/runtime/follower/follower-config.ts';
+import { readStoredFollowOptions } from '../../../src/runtime/follower/follower-config.ts';
 import { loadFollowerState } from '../../../src/runtime/follower/follower-state.ts';
 import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
 import { readConfigFile } from '../../../src/runtime/scheduler/config-file.ts';
@@ -32,7 +32,7 @@ test('the state of release 0.8 opens, and keeps its fields when a refusal is add
   expect((await load()).state).toEqual({ ...released, ...added });
 });
 
-test.for([readFollowOptions, readAnyOptions])(
+test.for([readStoredFollowOptions, readAnyOptions])(
   'whoever cannot enter the directory is told to run as root: %o',
   async (read, context) => {
     const directory = temporaryDirectory(context);

@@ -1,12 +1,16 @@
 import { expect, test } from 'vitest';
 import type { FollowOptions } from '../../../src/protocol/options/follower-options.ts';
-import { type FollowerInputs, resolveFollowOptions } from '../../../src/protocol/options/follower-sources.ts';
+import {
+  resolveFollowOptions,
+  resolveStoredFollowOptions,
+} from '../../../src/protocol/options/follower-rules.ts';
+import type { OptionInputs } from '../../../src/protocol/options/option-reader.ts';
 
 const NEEDED = { endpoints: 'https://a:2379', archive: 'backups' };
 
-function resolve(content: unknown, more: Partial<FollowerInputs> = {}): FollowOptions {
+function resolve(content: unknown, more: Partial<OptionInputs> = {}): FollowOptions {
   const file = { name: '/etc/backup/follower.json', content };
-  return resolveFollowOptions({ flags: {}, environment: {}, file, defaultStateDir: '/state', ...more });
+  return resolveFollowOptions({ argv: [], environment: {}, file, ...more }, '/state').options;
 }
 
 test('a follower listens on loopback, and the paths in its file start at the directory', () => {
@@ -25,20 +29,44 @@ test('a flag comes before our variable, that before the file, and that before et
   const etcdctl = { ETCDCTL_CACERT: '/etcdctl' };
   const environment = { ...etcdctl, ETCD_MESOS_CACERT: '/own' };
 
-  expect(resolve(content, { environment, flags: { cacert: '/flag' } }).cacert).toBe('/flag');
+  expect(resolve(content, { environment, argv: ['--cacert=/flag'] }).cacert).toBe('/flag');
   expect(resolve(content, { environment }).cacert).toBe('/own');
   expect(resolve(content, { environment: etcdctl }).cacert).toBe('/file');
   expect(resolve(NEEDED, { environment: etcdctl }).cacert).toBe('/etcdctl');
 });
 
+test('the scheduler’s aliases do not count, and null sets nothing', () => {
+  const environment = { PORT0: '31000', VERBOSITY: '2' };
+  expect(resolve({ ...NEEDED, 'archive-copy': null }, { environment })).toMatchObject({
+    port: 23_410,
+    logLevel: 'info',
+    archiveCopy: null,
+  });
+});
+
+test('repeated endpoints add up, and another option keeps its last value', () => {
+  const argv = ['--endpoints=a:1,', '--endpoints=b:2', '--port=high', '--port=2'];
+  expect(resolve(NEEDED, { argv })).toMatchObject({ endpoints: ['a:1', 'b:2'], port: 2 });
+});
+
+test('other commands demand no option of the file', () => {
+  const file = { name: '/etc/backup/follower.json', content: { 'archive-key-file': 'key' } };
+  expect(resolveStoredFollowOptions(file, '/state')).toMatchObject({
+    endpoints: null,
+    archive: null,
+    archiveKeyFile: '/etc/backup/key',
+  });
+});
+
 test.for<[unknown, string]>([
   [[], 'must be a JSON object'],
+  [Object.fromEntries(Array.from({ length: 1_001 }, (_, at) => [`k${at}`, 1])), 'has 1001 keys'],
   [{ archive: 'backups' }, '--endpoints is required'],
   [{ endpoints: 'https://a:2379' }, '--archive is required'],
   [{ ...NEEDED, 'rehearse-into': '/tmp' }, 'unknown option'],
   [{ ...NEEDED, port: 'high' }, 'port in /etc/backup/follower.json'],
   [{ ...NEEDED, cert: {} }, 'cert in /etc/backup/follower.json must be'],
   [{ ...NEEDED, 'api-key-file': 'api.key' }, '--api-certificate-file'],
-])('refuses %j', ([content, message]) => {
+])('refuses the file %#', ([content, message]) => {
   expect(() => resolve(content)).toThrow(message);
 });

@@ -1,0 +1,93 @@
+import path from 'node:path';
+import { command, sentences } from '../../base/message.ts';
+import { capabilitiesAt, isPath } from '../stores/store-kinds.ts';
+import { placeRules } from './archive-rules.ts';
+import { isValues } from './directory-options.ts';
+import { FOLLOWER_TABLE, type FollowOptions } from './follower-options.ts';
+import { isPathKind } from './mistaken-paths.ts';
+import { type OptionFile, valueText } from './option-file.ts';
+import { collectValues, type OptionInputs, readOptionTable } from './option-reader.ts';
+import { contradiction, type OptionProblem } from './option-reading.ts';
+import { apiKeyRule } from './option-rules.ts';
+import { type ResolvedOptions, throwIfAny } from './option-sources.ts';
+import { isRequired } from './option-spec.ts';
+import { listRows } from './option-table.ts';
+
+/* What a follower demands of its options, and the defaults that depend on others. */
+
+/** What the file alone says. The follower may get the rest from its flags or its environment. */
+export interface StoredFollowOptions extends Omit<FollowOptions, 'endpoints' | 'archive'> {
+  readonly endpoints: FollowOptions['endpoints'] | null;
+  readonly archive: string | null;
+}
+
+/** A write is then archived within a second. No loss bound depends on it, and large batches save CPU. */
+const DIRECTORY_SEGMENT_MS = 800;
+const BILLED_SEGMENT_MS = 1_000;
+
+/** Throws an `OptionsError` with every invalid option. */
+export function resolveFollowOptions(
+  inputs: OptionInputs,
+  defaultStateDir: string,
+): ResolvedOptions<FollowOptions> {
+  const { entries, allEntries, findings } = readOptionTable(FOLLOWER_TABLE, {
+    ...inputs,
+    file: inputs.file && anchorPaths(inputs.file),
+  });
+  const missing = listRows(FOLLOWER_TABLE)
+    .filter(([key, spec]) => isRequired(spec) && !allEntries.some(({ option }) => option === key))
+    .map(([, { name }]) => describeMissing(`--${name}`));
+  // A misspelt variable may be why an option is missing.
+  if (missing.length > 0) throwIfAny([...findings.problems, ...findings.doubts, ...missing]);
+  throwIfAny(findings.problems);
+
+  const values = collectValues(FOLLOWER_TABLE, entries);
+  const given = values as FollowOptions;
+  const broken = [...placeRules(given), apiKeyRule(given)].filter(([isBroken]) => isBroken);
+  throwIfAny(broken.map(([, ...texts]) => contradiction(...texts)));
+
+  const options = withFollowerDefaults(values, defaultStateDir) as FollowOptions;
+  return { options, warnings: findings.warnings, doubts: findings.doubts };
+}
+
+/** Throws an `OptionsError` for a bad value, but for no missing one. */
+export function resolveStoredFollowOptions(file: OptionFile, defaultStateDir: string): StoredFollowOptions {
+  const { entries, findings } = readOptionTable(FOLLOWER_TABLE, {
+    argv: [],
+    environment: {},
+    file: anchorPaths(file),
+  });
+  throwIfAny(findings.problems);
+
+  return withFollowerDefaults(collectValues(FOLLOWER_TABLE, entries), defaultStateDir);
+}
+
+function describeMissing(flag: string): OptionProblem {
+  const hint = sentences`See ${command('backup follow --help')}.`;
+  return { code: 'missing', where: flag, message: `${flag} is required`, hint };
+}
+
+function withFollowerDefaults(values: Record<string, unknown>, defaultStateDir: string): StoredFollowOptions {
+  const given = values as unknown as StoredFollowOptions;
+  const isBilled = given.archive !== null && capabilitiesAt(given.archive).isBilled;
+  return {
+    ...given,
+    archiveSegmentIntervalMs:
+      given.archiveSegmentIntervalMs ?? (isBilled ? BILLED_SEGMENT_MS : DIRECTORY_SEGMENT_MS),
+    stateDir: given.stateDir ?? defaultStateDir,
+  };
+}
+
+/** A relative path counts from the file's directory. That also holds for one that JSON writes as `false` or a number. */
+function anchorPaths(file: OptionFile): OptionFile {
+  if (!isValues(file.content)) return file;
+
+  const content = { ...file.content };
+  for (const [, { name, kind }] of listRows(FOLLOWER_TABLE)) {
+    const written = valueText(content[name]);
+    const parsed = written !== null && isPathKind(kind) ? kind.parse(written) : null;
+    const value = parsed !== null && 'value' in parsed ? String(parsed.value) : null;
+    if (value !== null && isPath(value)) content[name] = path.resolve(path.dirname(file.name), value);
+  }
+  return { ...file, content };
+}
