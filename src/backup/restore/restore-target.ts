@@ -2,6 +2,7 @@ import { formatAge, parseDurationMs } from '../../base/duration.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import { isFullName } from '../format/object-keys.ts';
 import { RestoreError } from './restore-error.ts';
+import { findLocalOffset, readWrittenTime } from './written-time.ts';
 
 export type RestoreTarget = MomentTarget | BackupTarget;
 export type MomentTarget =
@@ -19,13 +20,18 @@ export const isPinName = (text: string): boolean => /^[A-Za-z0-9][A-Za-z0-9._-]{
 const TARGETS =
   'head (or latest), a revision number, a time with a time zone, such as 2026-03-01T09:30:00Z, or "10m ago". ' +
   'For one full backup, specify its name, or pin:<name>';
+/** The times that a scheduler or member of release 0.8 reads. */
+const RELEASED_TIME = /^[\d-]{10}[T ][\d:.]+ ?(Z|UTC|[+-]\d\d:?\d\d)$/i;
 const REVISION_MAX = 2n ** 63n - 1n;
 
 /**
- * Turns `10m ago` or `2 hours ago` into a time, and returns any other text unchanged. Call this once, where the text
- * comes in, so that a preview and the work that follows it mean the same moment.
+ * Turns `10m ago`, or a time that another host may read differently, into a time in UTC. Returns any other text
+ * unchanged. Call this once, where the text comes in, so that a preview and the work that follows it mean the same moment.
  */
 export function withAbsoluteTime(text: string, nowMs: number): string {
+  const atMs = parseTimeMs(text);
+  if (Number.isFinite(atMs)) return RELEASED_TIME.test(text) ? text : timeText(atMs);
+
   const [, amount] = /^(\d.{0,40}[a-z]) +ago$/i.exec(text.trim()) ?? [];
   // `1 30m` could mean an hour and a half, and `1M` a month.
   if (amount === undefined || /[\d.] +[\d.]|^[\d. ]+M(?![a-zA-Z])/.test(amount)) return text;
@@ -44,16 +50,16 @@ export function parseTarget(text: string): RestoreTarget {
   }
   if (isFullName(text)) return { kind: 'full', name: text };
   if (text.startsWith('pin:') && isPinName(text.slice(4))) return { kind: 'pin', name: text.slice(4) };
-  const time =
-    /^(\d{4}-\d\d-\d\d)[Tt ](\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?)(?: ?(Z|UTC|[+-]\d\d:?\d\d))?$/i.exec(text);
-  const [, date = '', clock = '', zone] = time ?? [];
-  const isDay = date !== '' && dayOf(Date.parse(`${date}T00:00:00Z`)) === date;
-  if (time !== null && zone === undefined) {
-    throw new RestoreError('bad-target', `${JSON.stringify(text)} has no time zone`, {
-      hint: `Add an offset, or Z for UTC: ${date}T${clock}Z.`,
+
+  const time = readWrittenTime(text);
+  if (time?.offset === null) {
+    const problem = time.zone === undefined ? 'has no time zone' : 'has an unknown or ambiguous time zone';
+    throw new RestoreError('bad-target', `${JSON.stringify(text)} ${problem}`, {
+      hint: `Add an offset. In this machine’s time zone, that is ${time.local}${findLocalOffset(time.local)}.`,
     });
   }
-  const atMs = isDay ? Date.parse(`${date}T${clock}${offsetOf(zone ?? '')}`) : Number.NaN;
+
+  const atMs = parseTimeMs(text);
   if (Number.isFinite(atMs)) return { kind: 'time', atMs };
   throw new RestoreError('bad-target', `${JSON.stringify(text)} is not a valid restore target`, {
     hint: `Specify ${TARGETS}.`,
@@ -73,10 +79,8 @@ export function distanceText(target: string, atMs: number | null): string | null
   return `${distance} before the chosen time; no later revision had been archived by then`;
 }
 
-/** Normalizes a time zone to ISO 8601. Also accepts `+0000` and `UTC`, which the `date` command prints. */
-function offsetOf(zone: string): string {
-  return /^(z|utc)$/i.test(zone) ? 'Z' : zone.replace(/^([+-]\d\d):?/, '$1:');
+/** Returns `NaN` unless the text is a time with a zone. */
+function parseTimeMs(text: string): number {
+  const time = readWrittenTime(text);
+  return time?.offset == null ? Number.NaN : Date.parse(`${time.local}${time.offset}`);
 }
-
-/** Returns the date part of a timestamp, or an empty string if the timestamp is invalid. */
-const dayOf = (ms: number): string => (Number.isFinite(ms) ? timeText(ms).slice(0, 10) : '');

@@ -276,7 +276,7 @@ test('a target is either parsed exactly or rejected', () => {
   for (const text of ['', '0', '-1', '1.5', '99999999999999999999', '9223372036854775808', 'now']) {
     expect(() => parseTarget(text), text).toThrow('is not a valid restore target');
   }
-  for (const text of ['2026-02-30T10:00Z', '2026-02-28T25:00Z', '2026-02-28', '2026-02-28T10:00CET']) {
+  for (const text of ['2026-02-30T10:00Z', '2026-02-28T25:00Z', '2026-02-28']) {
     expect(() => parseTarget(text), text).toThrow('is not a valid restore target');
   }
 });
