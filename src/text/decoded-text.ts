@@ -10,6 +10,13 @@ export class TextError extends CodedError<'not-text'> {}
  */
 export function decodeText(bytes: Uint8Array, name: string): string {
   const decoded = decode(bytes);
+  if ('problem' in decoded && isBinary(bytes)) {
+    throw new TextError('not-text', `${name} contains ${decoded.problem}`, {
+      hint:
+        'The file looks binary, so an editor would destroy it. Convert a copy. A certificate or a TLS key must be PEM: ' +
+        'see `openssl x509`, `openssl pkey` or `openssl pkcs12`. An archive’s key must be 64 hex digits: see `xxd -p -c 32`.',
+    });
+  }
   if ('problem' in decoded) {
     throw new TextError('not-text', `${name} contains ${decoded.problem}`, {
       hint: 'Save the file as UTF-8. Most editors let you choose the encoding.',
@@ -17,6 +24,13 @@ export function decodeText(bytes: Uint8Array, name: string): string {
   }
   // Strip byte order marks on every line, because a file that was joined from several files can contain more than one.
   return decoded.text.replace(/\r\n?/g, '\n').replace(/^\uFEFF/gm, '');
+}
+
+/** Our files are mostly ASCII in any encoding, and about 60% of a key's bytes are not. */
+function isBinary(bytes: Uint8Array): boolean {
+  const significant = bytes.filter((byte) => byte !== 0);
+  const unprintable = significant.filter((byte) => byte > 0x7e || (byte < 0x20 && byte !== 0x0a));
+  return bytes.length >= 16 && unprintable.length > significant.length / 4;
 }
 
 type Decoded = { readonly text: string } | { readonly problem: string };

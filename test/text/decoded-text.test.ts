@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { decodeText, TextError } from '../../src/text/decoded-text.ts';
 import { savedForms } from '../saved-forms.ts';
@@ -41,4 +42,16 @@ describe('a text file', () => {
     expect(problemOf(Buffer.from([0xff, 0xfe, 0, 0, 0x7b, 0, 0, 0]))).toContain('invalid UTF-16');
     expect(problemOf(Buffer.from([0xff, 0xfe, 0x7b]))).toContain('invalid UTF-16');
   });
+});
+
+it('nobody is told to save a binary key as text', () => {
+  const key = createHash('sha256').update('a key').digest();
+  expect(() => decodeText(key, 'key')).toThrow(
+    expect.objectContaining({ hint: expect.stringContaining('64 hex digits') }),
+  );
+
+  const latin1 = Buffer.from('{"framework-name": "über"}', 'latin1');
+  expect(() => decodeText(latin1, 'file')).toThrow(
+    expect.objectContaining({ hint: expect.stringContaining('as UTF-8') }),
+  );
 });
