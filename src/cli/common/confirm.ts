@@ -4,6 +4,7 @@ import { createInterface, type Interface } from 'node:readline';
 export class Questions {
   readonly #isAgreed: boolean;
   readonly #signal: AbortSignal | undefined;
+  #hasAgreed = false;
   #input: { readonly reader: Interface; readonly lines: AsyncIterator<string> } | null = null;
 
   /** @param signal ends the wait, for a command that handles SIGINT itself */
@@ -20,7 +21,11 @@ export class Questions {
 
     // End the prompt's line, unless a terminal has already echoed the user's line break.
     if (answer === null || !process.stdin.isTTY) process.stderr.write('\n');
-    if (/^\s*y(es)?\s*$/i.test(answer ?? '')) return true;
+
+    // A script for a release with one question sends one answer. On a terminal, the end of the input is Ctrl-D.
+    const isScriptOver = answer === null && !process.stdin.isTTY && this.#signal?.aborted !== true;
+    this.#hasAgreed = isScriptOver ? this.#hasAgreed : /^\s*y(es)?\s*$/i.test(answer ?? '');
+    if (this.#hasAgreed) return true;
 
     process.stderr.write(`${refusal}${answer === null ? ' To skip the question, add --yes.' : ''}\n`);
     process.exitCode = 1;
