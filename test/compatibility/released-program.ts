@@ -41,6 +41,8 @@ export const WITH_RESTRICTED_UNITS: Release = {
   commit: '0cec35f0',
   optionTable: PREVIOUS.optionTable,
 };
+/** The first release with `backup follow`. */
+export const WITH_FOLLOWER: Release = { name: '0.8', commit: 'e1ad5607', optionTable: PREVIOUS.optionTable };
 export const RELEASES: readonly Release[] = [FIRST, PREVIOUS];
 
 /** Builds a release and returns its entry script. */

@@ -5,9 +5,10 @@ import { promisify } from 'node:util';
 import { beforeAll, describe, expect, test } from 'vitest';
 
 /*
- * Scripts and clients written for the latest release must keep working. Regenerate this file for each release:
+ * Scripts and clients written for the latest release must keep working. Add each release to this file, and
+ * write its version into the first line:
  *
- *     node test/compatibility/surface.ts > test/compatibility/released-surface.txt
+ *     node test/compatibility/surface.ts | grep -vxFf test/compatibility/released-surface.txt
  */
 
 const RELEASED = linesOf(readFileSync(join(import.meta.dirname, 'released-surface.txt'), 'utf8'));
@@ -27,6 +28,12 @@ beforeAll(async () => {
 function linesOf(text: string): readonly string[] {
   return text.trim().split('\n');
 }
+
+test('the file has the package’s release', () => {
+  const manifest = readFileSync(join(import.meta.dirname, '../../package.json'), 'utf8');
+  const { version } = JSON.parse(manifest) as { readonly version: string };
+  expect(RELEASED[0]).toBe(`release ${version}`);
+});
 
 describe('the public interface of the latest release is preserved:', () => {
   test.each([

@@ -1,5 +1,10 @@
 import { expect, type TestContext, test } from 'vitest';
-import { releasedProgram, WITH_RESTRICTED_UNITS, WITH_START } from '../compatibility/released-program.ts';
+import {
+  releasedProgram,
+  WITH_FOLLOWER,
+  WITH_RESTRICTED_UNITS,
+  WITH_START,
+} from '../compatibility/released-program.ts';
 import { clock, runUntilStopped, until } from '../wait.ts';
 import { dropIn } from './hosts.ts';
 import {
@@ -47,6 +52,7 @@ function startWriter(context: TestContext, { attempt, run }: Site) {
 test('a cluster loses no write from its install by release 0.6 to its uninstall, with an operator’s drop-ins', async (context) => {
   const release = await releasedProgram(context, WITH_START);
   const nextRelease = await releasedProgram(context, WITH_RESTRICTED_UNITS);
+  const lastRelease = await releasedProgram(context, WITH_FOLLOWER);
   const site = await openSite(context, onSystemd, { size: 3, access: LOGIN });
   const { home, platform, attempt, run, start, edit, view } = site;
   const proxyProcess = (): Promise<string> =>
@@ -84,6 +90,10 @@ test('a cluster loses no write from its install by release 0.6 to its uninstall,
   // The unit of release 0.7 keeps root from reading the proxy's files.
   await run('systemctl restart etcd-proxy-etcd');
   await until('the proxy’s failure', WAIT_MS_MAX, () => run('systemctl is-failed etcd-proxy-etcd'));
+
+  installBuild(home, lastRelease);
+  await followAdvice(succeeded(await start()));
+  await writer.expectProgress();
 
   installBuild(home);
   const upgrade = succeeded(await start());
