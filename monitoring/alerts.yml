@@ -199,6 +199,25 @@ groups:
           description: They are lost if the disks are. Run etcd-mesos backup status.
           runbook_url: docs/troubleshoot.md#etcdmesosarchivestalled
 
+      # While no follower of the job archives, ArchiveStalled says so.
+      - alert: EtcdMesosStandbyDown
+        expr: |
+          (
+            group by (job, instance) (
+              up{job=~"etcd-mesos-follower.*"} == 0
+              or etcd_mesos_warnings{job=~"etcd-mesos-follower.*", code=~"etcd-away|archive-away"} > 0
+            )
+            and on (job) etcd_mesos_follower_archiving == 1
+          )
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosStandbyDown"}
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The backup follower at {{ $labels.instance }} could not take over.'
+          description: It is down, or cut off from etcd or the archive. Run etcd-mesos backup status on its host.
+          runbook_url: docs/troubleshoot.md#etcdmesosstandbydown
+
       - alert: EtcdMesosTestRestoreFailed
         expr: |
           max without (instance) (

@@ -270,6 +270,15 @@ describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
     );
   });
 
+  test('fire for a standby that is down or cut off while another follower archives', async () => {
+    for (const state of ['down', sampleFollower({ ...STANDBY, endpoints: [AWAY] })] as const) {
+      await expectFiring(
+        { [FOLLOWER_A]: [[17, sampleFollower()]], [FOLLOWER_B]: [[17, state]] },
+        { 14: [], 16: ['StandbyDown/'] },
+      );
+    }
+  });
+
   test('fire if a follower refuses the archive that another writes', async () => {
     const refusing = sampleFollower({ role: 'starting', archive: sampleArchive({ state: 'refused' }) });
     await expectFiring(
