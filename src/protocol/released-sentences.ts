@@ -92,3 +92,8 @@ export function quoteLastWords(end: 'exited' | 'crashed', how: string, lastWords
 export function wasKilled(problem: string): boolean {
   return problem.includes('SIGKILL');
 }
+
+/** Whether this warning of a proxy says that its saved view keeps it from a restored cluster. Its status has no field for this. */
+export function reportsPassedOverEpoch(warning: string): boolean {
+  return /^a source reports (another cluster ID for|the earlier) epoch /.test(warning);
+}

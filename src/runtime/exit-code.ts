@@ -129,3 +129,34 @@ function mesosCode(error: MesosError): ExitCode {
       return EXIT.noMaster;
   }
 }
+
+const SCHEDULER_EXITS: ReadonlyMap<number | null, string> = new Map([
+  [EXIT.ok, 'the scheduler was told to stop'],
+  [EXIT.failed, 'the scheduler lacks disk space, memory or a permission, or cannot use its backups'],
+  [EXIT.badOptions, 'an option is invalid, or a file that it names cannot be read'],
+  [EXIT.noMaster, 'no Mesos master has accepted the scheduler, or ZooKeeper has not answered'],
+  [EXIT.cannotListen, 'the scheduler’s port is in use'],
+  [
+    EXIT.state,
+    'the state is locked, damaged or too new, or ZooKeeper refuses the login, as for another cluster’s directory',
+  ],
+  [EXIT.refused, 'the Mesos master refuses the login or the role, or another scheduler has the framework'],
+  [EXIT.etcd, 'etcd is missing, does not run, or is a release that must not be used'],
+  [
+    EXIT.notFirstStart,
+    'the scheduler has no state, and finds backups or other traces of a cluster, or nothing to restore',
+  ],
+  [EXIT.artifact, 'the members’ tarball cannot be built or read'],
+  [EXIT.frozen, 'an option has changed that is fixed while the cluster has members'],
+  [EXIT.fewOpenFiles, 'the limit of open files is too low'],
+  [EXIT.otherCluster, 'the scheduler has found another cluster with its name'],
+  [EXIT.internal, 'the scheduler has met a bug in etcd-mesos'],
+  [TASK_EXIT.cannotExecute, 'the scheduler’s program cannot be executed'],
+  [TASK_EXIT.notFound, 'the scheduler’s program or a library is missing'],
+]);
+
+/** Marathon tells only the number. Returns no line for one that is not ours. */
+export function explainSchedulerExit(code: number | null): readonly string[] {
+  const meaning = SCHEDULER_EXITS.get(code);
+  return meaning === undefined ? [] : [`Exit code ${code} means that ${meaning}.`];
+}

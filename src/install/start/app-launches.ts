@@ -3,6 +3,7 @@ import type { Clock } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { exitStatusIn, TASK_EXIT } from '../../protocol/task-exit.ts';
 import { failureOf } from '../../runtime/dcos/absent-scheduler.ts';
+import { explainSchedulerExit } from '../../runtime/exit-code.ts';
 import { isRunning, type MarathonApp, type MarathonTask } from '../../runtime/http/marathon.ts';
 import type { Exit, Sighting } from './platform.ts';
 
@@ -22,6 +23,8 @@ interface Look {
   /** The tasks of an earlier version that have not ended yet. */
   readonly old: readonly MarathonTask[];
   readonly answers: boolean;
+  /** Counts only the time in which Marathon has answered (rule E8). */
+  readonly nowMs: number;
 }
 
 export interface Launches {
@@ -43,6 +46,8 @@ interface Deployment {
   /** The tasks that were under way at the first failure. One of them may have a better agent. */
   rivals: readonly string[];
   hasAnswered: boolean;
+  /** Whether a task has been seen running. */
+  hasRun: boolean;
   /** The last end of a task whose program ran. */
   exit: Exit | null;
   anyTaskAtMs: number;
@@ -54,16 +59,17 @@ export function followLaunches(advice: LaunchAdvice, clock: Clock): Launches {
   // Only the successor of a working app is hurried. A first start may come before its agents.
   let hasWorked = false;
 
-  const failureIn: Launches['failureIn'] = (app, { old, answers }) => {
-    const nowMs = clock.monotonicMs();
+  const failureIn: Launches['failureIn'] = (app, { old, answers, nowMs }) => {
     if (deployment === null || deployment.version !== app.version) deployment = newDeployment(app, nowMs);
 
     const live = app.tasks.filter(({ state }) => /^TASK_(STAGING|STARTING|RUNNING|KILLING)$/.test(state));
     const fresh = live.filter((task) => !old.includes(task)).map(({ id }) => id);
+    const isFreshRunning = live.some((task) => isRunning(task) && fresh.includes(task.id));
     if (live.length > 0) deployment.anyTaskAtMs = nowMs;
     if (old.length > 0 || live.some(isRunning)) deployment.runningTaskAtMs = nowMs;
     hasWorked ||= live.some(isRunning);
     deployment.hasAnswered ||= answers;
+    deployment.hasRun ||= isFreshRunning;
     const delay = hasWorked ? describeDelay(deployment, nowMs, advice) : null;
 
     const withoutOld = { ...app, tasks: app.tasks.filter((task) => !old.includes(task)) };
@@ -75,10 +81,14 @@ export function followLaunches(advice: LaunchAdvice, clock: Clock): Launches {
 
     const exit = describeFailure(failure, advice);
     if (deployment.failedTasks.size === 0) deployment.rivals = fresh;
+    // Mesos calls a task running before its shell finds out that there is no program.
+    const lacksProgram = exit.unlaunched !== undefined && exit.code !== null;
+    if (lacksProgram) deployment.hasRun = isFreshRunning;
     deployment.failedTasks.add(failure.taskId);
     if (exit.unlaunched === undefined) deployment.exit = exit;
 
-    const hasRival = exit.unlaunched !== undefined && deployment.rivals.some((id) => fresh.includes(id));
+    const isOtherUnderWay = isFreshRunning || deployment.rivals.some((id) => fresh.includes(id));
+    const hasRival = exit.unlaunched !== undefined && isOtherUnderWay;
     const keepsFailing = deployment.failedTasks.size >= FAILURES_MAX && !hasRival;
     return failed(deployment, exit, keepsFailing || delay !== null);
   };
@@ -91,6 +101,7 @@ function newDeployment({ version }: MarathonApp, nowMs: number): Deployment {
     failedTasks: new Set(),
     rivals: [],
     hasAnswered: false,
+    hasRun: false,
     exit: null,
     anyTaskAtMs: nowMs,
     runningTaskAtMs: nowMs,
@@ -98,14 +109,14 @@ function newDeployment({ version }: MarathonApp, nowMs: number): Deployment {
 }
 
 /** A version counts as never launched only if that holds for each of its tasks. */
-function failed({ exit, hasAnswered }: Deployment, last: Exit, isFinal: boolean): Failed {
-  const known = hasAnswered ? { code: last.code, report: last.report } : last;
+function failed({ exit, hasAnswered, hasRun }: Deployment, last: Exit, isFinal: boolean): Failed {
+  const known = hasAnswered || hasRun ? { code: last.code, report: last.report } : last;
   return { state: 'failed', exit: exit ?? known, isFinal };
 }
 
 function describeDelay(deployment: Deployment, nowMs: number, { queueAdvice }: LaunchAdvice): string | null {
   if (nowMs - deployment.anyTaskAtMs > OFFER_MS_MAX)
-    return `Marathon has started no task for ${formatDuration(OFFER_MS_MAX)}. Perhaps no agent fits the app. ${queueAdvice}`;
+    return `Marathon has started no task for ${formatDuration(OFFER_MS_MAX)}. Perhaps no agent fits the app.\nMarathon keeps its reasons only while your command waits. ${queueAdvice}`;
   if (nowMs - deployment.runningTaskAtMs > STAGING_MS_MAX)
     return `No task has got beyond staging within ${formatDuration(STAGING_MS_MAX)}. ${DOWNLOAD_ADVICE}`;
   return null;
@@ -129,7 +140,7 @@ const LAUNCH_ADVICE: readonly (readonly [cause: RegExp, advice: string])[] = [
 function describeFailure({ taskId, host, state, message }: TaskFailure, advice: LaunchAdvice): Exit {
   const said = `Marathon says of the task on ${host}: ${responseExcerpt(message)}`;
   const code = exitStatusIn(message);
-  const withLog = `${said}\n${advice.logAdvice(taskId)}`;
+  const withLog = [said, ...explainSchedulerExit(code), advice.logAdvice(taskId)].join('\n');
   if (code === TASK_EXIT.cannotExecute || code === TASK_EXIT.notFound)
     return { code, report: withLog, unlaunched: { missingPath: null } };
 

@@ -1,10 +1,16 @@
 import * as z from 'zod';
 import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
+import { runningClock } from '../../base/running-clock.ts';
 import { type NamedFiles, namedFilesSchema } from '../../protocol/api/named-files.ts';
 import { urlOf } from '../../protocol/launch.ts';
 import { outdatedTasksOf } from '../../runtime/dcos/absent-scheduler.ts';
-import { isRunning, type MarathonApp, type MarathonTask } from '../../runtime/http/marathon.ts';
+import {
+  deadHostAdvice,
+  isRunning,
+  type MarathonApp,
+  type MarathonTask,
+} from '../../runtime/http/marathon.ts';
 import { createSchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { followLaunches, type LaunchAdvice } from './app-launches.ts';
 import type { Answer, Platform, Sighting, Step } from './platform.ts';
@@ -19,6 +25,8 @@ export interface AppAccess extends LaunchAdvice {
   /** Resolves with `null` if there is no such app. */
   read(): Promise<MarathonApp | null>;
   ask(running: readonly MarathonTask[]): Promise<Sighting>;
+  /** The command that makes Marathon forget a task, and start another. */
+  readonly wipeCommand: (taskId: string) => string;
 }
 
 export interface AppWatch extends Pick<Platform, 'look'> {
@@ -26,13 +34,18 @@ export interface AppWatch extends Pick<Platform, 'look'> {
   restarting(step: Step): Step;
 }
 
+/** A scheduler on a living host ends sooner. */
+const KILL_MS_MAX = 30_000;
+
 export const taskUrlOf = ({ host, ports: [port = 0] }: MarathonTask): string => urlOf({ host, port });
 
 export function watchApp(access: AppAccess, clock: Clock): AppWatch {
   const unreachable = new Map<string, string>();
   const launches = followLaunches(access, clock);
   let known: readonly string[] = [];
+  const reads = timeReads(() => access.read(), runningClock(clock));
   let doomed: readonly string[] = [];
+  let withoutOldAtMs = 0;
 
   const lookAt = async (app: MarathonApp): Promise<Sighting> => {
     known = app.tasks.map(({ id }) => id);
@@ -44,20 +57,30 @@ export function watchApp(access: AppAccess, clock: Clock): AppWatch {
     ];
 
     let sighting: Sighting = { state: 'silent', why: `Marathon runs no task. ${access.queueAdvice}` };
-    if (old[0] !== undefined)
-      sighting = { state: 'silent', why: `Marathon has not ended the task on ${old[0].host}` };
-    else if (running.length > 0) sighting = await access.ask(running);
+    const nowMs = reads.observedMs();
+    if (old[0] === undefined) {
+      withoutOldAtMs = nowMs;
+      if (running.length > 0) sighting = await access.ask(running);
+    } else {
+      const stuck = old.filter(({ host }) => unreachable.has(host) || nowMs - withoutOldAtMs > KILL_MS_MAX);
+      const advice = stuck.length === 0 ? '' : `\n${deadHostAdvice(stuck, access.wipeCommand)}`;
+      sighting = { state: 'silent', why: `Marathon has not ended the task on ${old[0].host}${advice}` };
+    }
 
-    const failure = launches.failureIn(app, { old, answers: sighting.state === 'answers' });
+    const failure = launches.failureIn(app, { old, answers: sighting.state === 'answers', nowMs });
     if (sighting.state !== 'answers') return failure ?? sighting;
 
     // A scheduler answers for a moment before it exits over its state.
     const isAtWork = sighting.view.counters.passes > 0 || sighting.view.blocked.length > 0;
-    return failure === null || isAtWork ? await withTasks(sighting, app, unreachable) : failure;
+    if (failure !== null && !isAtWork) return failure;
+
+    const answer = await withTasks(sighting, app, unreachable);
+    const silent = running.filter(({ host }) => unreachable.has(host));
+    return silent.length === 0 ? answer : { ...answer, restartRisk: describeRestartRisk(silent, access) };
   };
   return {
     look: () =>
-      access.read().then(
+      reads.read().then(
         (app): Promise<Sighting> | Sighting =>
           app === null || app.instances === 0 ? { state: 'stopped' } : lookAt(app),
         (error: unknown) => ({ state: 'silent', why: describeError(error) }),
@@ -70,6 +93,32 @@ export function watchApp(access: AppAccess, clock: Clock): AppWatch {
       },
     }),
   };
+}
+
+/** Adds up the time between each answer and the next question, unless that one fails. */
+function timeReads<T>(read: () => Promise<T>, clock: Clock): { read(): Promise<T>; observedMs(): number } {
+  let observedMs = 0;
+  let answeredAtMs: number | null = null;
+  return {
+    observedMs: () => observedMs,
+    async read() {
+      const sinceAnswerMs = answeredAtMs === null ? 0 : clock.monotonicMs() - answeredAtMs;
+      answeredAtMs = null;
+
+      const answer = await read();
+      observedMs += sinceAnswerMs;
+      answeredAtMs = clock.monotonicMs();
+      return answer;
+    },
+  };
+}
+
+function describeRestartRisk(silent: readonly MarathonTask[], { wipeCommand }: AppAccess): string {
+  const hosts = silent.map(({ host }) => host).join(' and ');
+  return [
+    `The standby on ${hosts} does not answer from here. If its host is down, this restart may leave the cluster without a scheduler, and so without backups and repairs.`,
+    deadHostAdvice(silent, wipeCommand),
+  ].join('\n');
 }
 
 const livenessSchema = z.object({ files: namedFilesSchema.optional() });

@@ -3,7 +3,7 @@ import { printable } from '../../base/printable-text.ts';
 import { SetupError } from '../setup/setup.ts';
 import { shownValue } from './changes.ts';
 import { describeDifferences } from './differences.ts';
-import { type Plan, revertsAfter, withdrawsAfter } from './plan.ts';
+import { explainNoRevert, type Plan, revertsAfter, withdrawsAfter } from './plan.ts';
 import type { Exit, Step } from './platform.ts';
 import { say } from './programs.ts';
 import { apply } from './steps.ts';
@@ -59,7 +59,10 @@ export async function carryOut<Proof extends object>(
     return result;
   }
 
-  let outcome: Outcome = { text: 'Nothing was put back.', isDown: true };
+  let outcome: Outcome = {
+    text: ['Nothing was put back.', ...explainNoRevert(plan, result)].join(' '),
+    isDown: true,
+  };
   if (withdrawsAfter(plan, result)) outcome = await withdraw(plan, waiter);
   else if (revertsAfter(plan, result)) outcome = await revert(plan, verify, waiter);
   if (outcome.isDown && plan.mayRevertUnit) outcome = await revertUnit(plan, result, outcome, verify, waiter);

@@ -14,7 +14,7 @@ import { defaultsOf, merge } from '../../runtime/dcos/package-template.ts';
 import { adminRouterRoute, type DcosCluster } from '../../runtime/http/admin-router.ts';
 import { describeService } from '../../runtime/http/cosmos.ts';
 import { configuredCluster } from '../../runtime/http/dcos-settings.ts';
-import { appOf, listApps, type MarathonApp } from '../../runtime/http/marathon.ts';
+import { appOf, dcosWipeCommand, listApps, type MarathonApp } from '../../runtime/http/marathon.ts';
 import { createSchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
 import { DCOS_FILE, dcosEtcd, packageKeysFor, packageOptionsOf, readPackageFile } from '../setup/dcos.ts';
@@ -51,6 +51,7 @@ export async function openDcos(setup: Setup, clock: Clock): Promise<Platform> {
     {
       read: () => readApp(dcos),
       ask: () => askScheduler(dcos),
+      wipeCommand: dcosWipeCommand,
       logAdvice: (task) =>
         `For the reason, run: ${lineOf(['dcos', 'task', 'log', '--completed', task, 'stderr'])}`,
       queueAdvice: `To see why, run: ${lineOf(['dcos', 'marathon', 'debug', 'details', dcos.appId])}`,

@@ -1,6 +1,6 @@
 import path from 'node:path';
 import { EXIT } from '../../runtime/exit-code.ts';
-import type { Observation } from './plan.ts';
+import { type Observation, WAYS_PAST_BACKUPS } from './plan.ts';
 import type { Exit } from './platform.ts';
 
 /**
@@ -24,6 +24,8 @@ export function adviceAfter(seen: Observation, exit: Exit, isDown: boolean): rea
         ...copyLines,
       );
     }
+  } else if (exit.code === EXIT.notFirstStart && seen.wanted.options.bootstrap === 'auto') {
+    lines.push('A backup location may hold the backups of an earlier cluster.', WAYS_PAST_BACKUPS);
   } else if (missingPath !== null && path.resolve(missingPath) !== path.resolve(agentFolder ?? '/')) {
     lines.push(`${missingPath} must exist on each agent that may run the scheduler. Mount it there.`);
   } else if (copyLines !== null && (missingPath !== null || mayLackFiles(seen, exit))) {

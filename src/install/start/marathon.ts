@@ -20,6 +20,7 @@ import { installedOptionsOf } from './installed-options.ts';
 import { changesOf, definitionOf, withFieldsLabel } from './marathon-fields.ts';
 import type { Platform, Step, Wanted } from './platform.ts';
 import { apply } from './steps.ts';
+import { tryMasterFromAfar } from './try-changes.ts';
 import { findTwin } from './twin-app.ts';
 import type { Waiter } from './waiting.ts';
 
@@ -45,6 +46,14 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
           ? await ask([advertised])
           : sighting;
       },
+      wipeCommand: (task) =>
+        lineOf([
+          'curl',
+          '--netrc-optional',
+          '-X',
+          'DELETE',
+          `${hideCredentials(url)}/tasks/${task}?wipe=true`,
+        ]),
       logAdvice: (task) =>
         `The reason is in the file stderr of its sandbox. The Mesos master’s page lists it as ${task}.`,
       queueAdvice: `To see why, run: ${lineOf(['curl', '--netrc-optional', `${hideCredentials(base)}/v2/queue`])}`,
@@ -54,7 +63,6 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
   const put = (app: Values): Step => requestStep('PUT', `${url}?force=true&partialUpdate=false`, app);
   const restart = restarting(requestStep('POST', `${url}/restart?force=true`, {}));
   const versionOf = (answer: Values | null): unknown => answer && partOf(answer, 'app')['version'];
-  const list = async () => appsSchema.nullable().parse(await request('GET', `${base}/v2/apps`))?.apps ?? [];
 
   const inspect: Platform['inspect'] = async (wanted) => {
     const stored = await readGenerated(file);
@@ -68,7 +76,8 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
       lasting: marathonAppOf(setup, stored),
       installed: old && settingsOf(old),
     });
-    const { twin, notes = [] } = old === null ? await findTwin(wanted.options.frameworkName, list) : {};
+    const { twin, notes = [] } = old === null ? await findTwinAt(base, wanted) : {};
+    const former = old && installedOptionsOf({ environment: settingsOf(old['env']) });
 
     // If Marathon finds the app unchanged after all, it keeps the version and restarts nothing.
     const replace: Step = {
@@ -83,7 +92,7 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
       name: `the Marathon app ${id}`,
       installed: old && {
         fingerprint: settingsOf(old['labels'])[KEY_LABEL] ?? null,
-        options: installedOptionsOf({ environment: settingsOf(old['env']) }),
+        options: former,
       },
       twin,
       hasState: null,
@@ -93,7 +102,10 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
       absentLocations: [],
       changes: changes.map(classifyAppChange),
       outdated: [],
-      problems: problemsOf(app),
+      problems: [
+        ...problemsOf(app),
+        ...(former === null ? [] : await tryMasterFromAfar(former, wanted.options, waiter)),
+      ],
       notes: [...generated.notes, ...notes],
       prepare: [],
       restart: isSame ? [restart] : [replace, ...generated.write],
@@ -103,6 +115,17 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
     };
   };
   return { inspect, look, accepts, command };
+}
+
+/** Any other server, such as a Mesos master, also says that it has no such app. Marathon always has the list. */
+async function findTwinAt(base: string, { options }: Wanted): ReturnType<typeof findTwin> {
+  const listing = request('GET', `${base}/v2/apps`);
+  if ((await listing.catch(() => undefined)) === null) {
+    throw new SetupError('step-failed', `${hideCredentials(base)} is not Marathon: it has no /v2/apps`, {
+      hint: 'Nothing was changed. Give --marathon the address of Marathon, whose usual port is 8080.',
+    });
+  }
+  return await findTwin(options.frameworkName, async () => appsSchema.parse(await listing).apps);
 }
 
 function withIdentity(app: Values, { fingerprint }: Wanted): Values {

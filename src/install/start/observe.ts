@@ -3,13 +3,15 @@ import { parseRolesFile } from '../../protocol/api/api-tokens.ts';
 import { ADMIN_TOKEN_FILE } from '../../protocol/options/directory-options.ts';
 import { optionSpec } from '../../protocol/options/options.ts';
 import { fingerprintOf, parseOrderKey } from '../../protocol/signature.ts';
+import { showsArchive } from '../../runtime/archive/archive-presence.ts';
+import { placeOf } from '../../runtime/archive/scheduler-places.ts';
 import { readTextFile } from '../../runtime/machine/text-file.ts';
 import { digestOf, digestText, FILES_LOOK_MS } from '../../runtime/scheduler/named-files.ts';
 import { openOrderKey } from '../../runtime/state/order-key-file.ts';
 import { ownFileKeysOf, readSetup, type Setup } from '../setup/setup.ts';
 import { schedulerOriginProblems } from './move-from-check.ts';
 import { newFileSteps } from './new-key.ts';
-import type { Observation } from './plan.ts';
+import { beginsAfterUninstall, LOCATION_KEYS, type Observation } from './plan.ts';
 import type { Platform, Settings, Sighting, Wanted } from './platform.ts';
 import type { Waiter } from './waiting.ts';
 
@@ -31,7 +33,20 @@ export async function observe(wanted: Wanted, platform: Platform, waiter: Waiter
       : null,
     originProblems: await schedulerOriginProblems(wanted.options, service, sighting, waiter),
     storedMasters: (await readSetup(wanted.directory)).options.masterUrls,
+    oldBackups: beginsAfterUninstall(wanted, sighting) ? await findBackups(wanted, waiter) : [],
   };
+}
+
+async function findBackups({ options }: Wanted, waiter: Waiter): Promise<readonly string[]> {
+  const found: string[] = [];
+  for (const { key } of LOCATION_KEYS) {
+    const location = options[key];
+    if (location === null) continue;
+
+    const look = showsArchive(placeOf(location, options, key), waiter.clock);
+    if (await waiter.wait(`for ${location}`, look)) found.push(location);
+  }
+  return found;
 }
 
 export async function wantedBy(setup: Setup, newFiles: Settings = {}): Promise<Wanted> {

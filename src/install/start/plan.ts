@@ -41,6 +41,8 @@ export interface Observation {
   readonly originProblems: readonly Message[];
   /** The masters that the directory names, which `--master` has not changed yet. */
   readonly storedMasters: readonly string[];
+  /** The locations in which an uninstalled cluster's backups were seen, if a new cluster would follow it. */
+  readonly oldBackups?: readonly string[];
 }
 
 export interface Plan {
@@ -66,12 +68,14 @@ export function planScheduler(seen: Observation, consent: Consent): Plan | Setup
     return anotherCluster(service.name, whyForeign);
   const problems = [
     ...service.problems,
+    ...newMistakes(seen),
     ...(whyForeign === null ? [...harmfulChanges(seen), ...seen.originProblems] : []),
   ];
   // The operator can copy a new key to the agents only after this plan has written it.
   const awaitsNewKey = whyForeign !== null && Object.keys(wanted.newFiles).length > 0;
   const refusal =
     wrongSite(seen, consent) ??
+    backupsInTheWay(seen) ??
     wouldNotWork(service.name, problems) ??
     (sighting.state === 'answers' && !awaitsNewKey ? uncopiedFiles(wanted, service, sighting) : null);
   if (refusal !== null) return refusal;
@@ -79,7 +83,10 @@ export function planScheduler(seen: Observation, consent: Consent): Plan | Setup
     (options) => options != null && oneStartFlagsOf(options).length > 0,
   );
   const isOrdinary = whyForeign === null && !consent.movesSite && !isOneStart;
-  const plan = planOf(service, restartReasons(seen), isOrdinary && sighting.state === 'answers');
+  const plan = withRestartNotes(
+    planOf(service, restartReasons(seen), isOrdinary && sighting.state === 'answers'),
+    seen,
+  );
   if (service.installed === null || whyForeign !== null) return { ...plan, withdraw: service.withdraw ?? [] };
 
   const mayHaveWorked = sighting.state === 'answers' || sighting.state === 'silent';
@@ -140,13 +147,73 @@ function planOf(service: Service, ofProcess: readonly Difference[], isOrdinary: 
   };
 }
 
+function withRestartNotes(plan: Plan, { sighting, wanted }: Observation): Plan {
+  if (plan.reasons.length === 0 || sighting.state !== 'answers') return plan;
+
+  const notes = [...plan.service.notes];
+  if (sighting.restartRisk !== undefined) notes.push(sighting.restartRisk);
+  if (beginsAfterUninstall(wanted, sighting))
+    notes.push(
+      `No backups were seen from here, but a new cluster needs empty backup locations.\n${WAYS_PAST_BACKUPS}`,
+    );
+  return { ...plan, service: { ...plan.service, notes } };
+}
+
+export function beginsAfterUninstall({ options }: Wanted, sighting: Sighting): boolean {
+  const isUninstalled = sighting.state === 'answers' && sighting.view.uninstall?.done === true;
+  return isUninstalled && options.archive !== null && options.bootstrap !== 'restore';
+}
+
+export const WAYS_PAST_BACKUPS =
+  'To bring a cluster back from its backups, add --bootstrap=restore to your command. ' +
+  'For an empty cluster, move the backups aside, or name other locations in options.json.';
+
+function backupsInTheWay({ oldBackups = [] }: Observation): SetupError | null {
+  if (oldBackups.length === 0) return null;
+  return new SetupError(
+    'check-failed',
+    `the cluster is uninstalled, and its backups are still in ${oldBackups.join(' and ')}`,
+    {
+      hint: `Nothing was changed. ${WAYS_PAST_BACKUPS}`,
+    },
+  );
+}
+
+/** The installed service may have written to such a path, and must still be upgraded. */
+function newMistakes({ wanted: { doubts = [] }, service }: Observation): readonly Message[] {
+  return doubts
+    .filter(
+      (doubt) =>
+        service.installed === null || service.changes.some(({ option }) => option === doubt.path?.option),
+    )
+    .map(({ message, hint }) => sentences`${message}. ${hint}`);
+}
+
+/** Says why the former values stay away although a process has refused the new ones. */
+export function explainNoRevert({ service }: Plan, { code }: Exit): readonly string[] {
+  const change = service.changes.find(mustNotReturn);
+  if (change === undefined || !OPTION_EXITS.includes(code)) return [];
+
+  const why =
+    change.holds === 'release'
+      ? 'a former program may not read what the new one has stored'
+      : 'a former credential may have been revoked';
+  return [`That is because ${change.name} has changed, and ${why}.`];
+}
+
 /** A former credential may have been revoked, and a former release may not read what the new one has stored. */
 function mustNotReturn({ holds, before }: ServiceChange): boolean {
   return holds === 'release' || (holds !== undefined && Boolean(before));
 }
 
-/** Bad options, a port, etcd, the tarball, a frozen option. A process finds each before it acts. */
-const OPTION_EXITS: readonly (number | null)[] = [2, 4, 7, 9, 10];
+/** A process finds each of these before it acts. */
+const OPTION_EXITS: readonly (number | null)[] = [
+  EXIT.badOptions,
+  EXIT.cannotListen,
+  EXIT.etcd,
+  EXIT.artifact,
+  EXIT.frozen,
+];
 
 /** With these too, a process says that it has no cluster to act for: its state, Mesos or its key is against it. */
 const REFUSING_EXITS = [...OPTION_EXITS, EXIT.state, EXIT.refused, EXIT.notFirstStart, EXIT.otherCluster];

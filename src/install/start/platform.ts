@@ -130,6 +130,8 @@ export interface Answer {
   /** The files of each task that could be asked directly, by host. A standby's are only here. */
   readonly tasks: ReadonlyMap<string, NamedFiles>;
   readonly notes: readonly string[];
+  /** Why no successor may run for a while if this scheduler is ended, and what helps. */
+  readonly restartRisk?: string;
 }
 
 export type Sighting =

@@ -8,6 +8,7 @@ import { isFileOption, isKeyOption, isProgramOption } from '../../protocol/optio
 import { fileChunks, fingerprint } from '../../runtime/machine/file-hash.ts';
 import { readSmallFile, TextFileError } from '../../runtime/machine/text-file.ts';
 import { unlessAbsent } from '../../runtime/machine/unless-absent.ts';
+import { decodeText } from '../../text/decoded-text.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Settings, Step } from './platform.ts';
 import { commandStep, removeStep, when, writeStep } from './steps.ts';
@@ -108,6 +109,8 @@ export async function inspectCopy(
 
   const old = await readCopy(home, name, option);
   if (old.hash !== hash) {
+    if (isSameText(old.content, content)) return { name, hasChanged: false, steps: [write] };
+
     const keepKey = when(
       isKeyOption(option),
       writeStep(`${file}.replaced-${old.hash.slice(0, 8)}`, old.content),
@@ -115,6 +118,16 @@ export async function inspectCopy(
     return { name, hasChanged: true, steps: [...keepKey, write] };
   }
   return { name, hasChanged: false, steps: when(found.uid !== uid || (found.mode & 0o777) !== mode, write) };
+}
+
+/** The service reads both alike, as after an editor has changed the line endings or the encoding. */
+function isSameText(one: Copy['content'], other: Copy['content']): boolean {
+  if ('copyOf' in one || 'copyOf' in other) return false;
+  try {
+    return decodeText(one, '').replace(/\n+$/, '') === decodeText(other, '').replace(/\n+$/, '');
+  } catch {
+    return false;
+  }
 }
 
 /** Returns the paths of all files in the folder. */

@@ -40,6 +40,20 @@ export async function tryChanges(
   return problems;
 }
 
+/** This machine may lie outside the cluster's network, so a master's silence counts only if the former one answers. */
+export async function tryMasterFromAfar(
+  former: SchedulerOptions,
+  options: SchedulerOptions,
+  waiter: Waiter,
+): Promise<readonly string[]> {
+  const problems = await tryMaster(former, options, waiter);
+  if (problems.length === 0) return [];
+
+  const withFormer = { ...options, masterUrls: former.masterUrls };
+  const formerProblems = await tryMaster(options, withFormer, waiter);
+  return formerProblems.length === 0 ? problems : [];
+}
+
 async function tryMaster(
   former: SchedulerOptions,
   options: SchedulerOptions,
@@ -49,7 +63,7 @@ async function tryMaster(
   // A restore may begin before its site is up.
   if (masters === former.masterUrls.join() || options.bootstrap !== 'auto') return [];
   const error = await failureOf(
-    'for the new Mesos master',
+    `for the Mesos master at ${masters}`,
     (signal) => readMesos(options, waiter.clock, signal),
     waiter,
   );

@@ -2,10 +2,13 @@ import { existsSync } from 'node:fs';
 import { MINUTE_MS } from '../../base/duration.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import { adviceForRevoked, certificateProblemIn, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
-import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
+import { reportsPassedOverEpoch } from '../../protocol/released-sentences.ts';
+import { type ProxyRoleOptions, savedViewPathOf } from '../../runtime/proxy/proxy-role.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Exit } from './platform.ts';
+import { say } from './programs.ts';
 import { readThrough, statusOf } from './proxy-checks.ts';
+import { apply, commandStep, removeStep } from './steps.ts';
 import { journalOf, processOf } from './systemd-host.ts';
 import { POLL_MS } from './verify.ts';
 import type { Waiter } from './waiting.ts';
@@ -15,6 +18,9 @@ const READ_MS_MAX = 2 * MINUTE_MS;
 const AWAY_MS_MAX = 20_000;
 /** Within this time a proxy asks the scheduler again, and learns of a `tls readmit` just before this command. */
 const REVOKED_MS_MAX = 12_000;
+
+/** The members of the epoch that a proxy knows get this long to answer. */
+const STALE_VIEW_MS = 10_000;
 
 /** Waits until the proxy passes a read on to etcd. Resolves with the causes if its cluster may be away, and is. */
 export async function awaitRead(
@@ -29,6 +35,7 @@ export async function awaitRead(
   const waitsForRead = `for a read through ${service}`;
   let revokedAtMs: number | null = null;
   let failure: string | null = null;
+  let hasForgotten = false;
 
   for (; ; await clock.sleep(POLL_MS)) {
     const status = await statusOf(service, waiter);
@@ -57,6 +64,12 @@ export async function awaitRead(
     if (failure === null) return { absence: null };
 
     const waitedMs = clock.monotonicMs() - startMs;
+    if (!hasForgotten && waitedMs > STALE_VIEW_MS && isHeldByView(status) && options.dataDir !== null) {
+      hasForgotten = true;
+      await forgetView(service, options, waiter);
+      continue;
+    }
+
     const causes = [failure, ...troubles].join('\n');
     const listens = status !== null || options.listen.every((one) => 'path' in one && existsSync(one.path));
     if (mayBeAway && listens && waitedMs > AWAY_MS_MAX && !isTurnedAway(status)) return { absence: causes };
@@ -66,6 +79,26 @@ export async function awaitRead(
       });
     }
   }
+}
+
+/** A proxy that has outlived a site may know a later epoch than the backups did. */
+function isHeldByView(status: ProxyStatus | null): boolean {
+  if (status === null || status.ready) return false;
+
+  const hasScheduler = status.sources.some(({ name, state }) => name === 'scheduler' && state === 'ok');
+  return hasScheduler && status.warnings.some(reportsPassedOverEpoch);
+}
+
+async function forgetView(service: string, options: ProxyRoleOptions, waiter: Waiter): Promise<void> {
+  say(
+    `${service} waits for an epoch of which no member serves, and the scheduler has another. It will follow that one.`,
+  );
+  const steps = [
+    commandStep('systemctl', 'stop', service),
+    removeStep(savedViewPathOf(options)),
+    commandStep('systemctl', 'start', service),
+  ];
+  await apply(steps, waiter);
 }
 
 function troublesIn({ sources, members, warnings }: ProxyStatus): readonly string[] {

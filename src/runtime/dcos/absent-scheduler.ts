@@ -3,6 +3,8 @@ import { command, joinMessages, type Message, sentences } from '../../base/messa
 import type { Clock } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { quote } from '../../base/shell-quote.ts';
+import { exitStatusIn } from '../../protocol/task-exit.ts';
+import { explainSchedulerExit } from '../exit-code.ts';
 import type { DcosService } from '../http/cosmos.ts';
 import {
   appIdOf,
@@ -122,6 +124,7 @@ export function failureOf(app: MarathonApp, clock: Clock): Failure | null {
     isOwnExit: /^TASK_(FAILED|ERROR)$/.test(state) && !/signal|status 1\d\d/.test(message),
     why: `its last task has ended with "${responseExcerpt(message)}", and Marathon keeps starting new ones`,
     advice: joinMessages([
+      ...explainSchedulerExit(exitStatusIn(message)).map((line) => `${line}\n`),
       `For the reason, run: dcos task log --completed ${quote(taskId)} stderr\n`,
       sentences`To correct an option, run: ${command('update start --options=FILE')}`,
     ]),

@@ -88,10 +88,12 @@ export async function isHostSilent({ host, ports: [port = 0] }: MarathonTask): P
   }).finally(() => socket.destroy());
 }
 
-export function deadHostAdvice(silent: readonly MarathonTask[]): string {
+export const dcosWipeCommand = (taskId: string): string => `dcos marathon task stop --wipe ${quote(taskId)}`;
+
+export function deadHostAdvice(silent: readonly MarathonTask[], wipeCommand = dcosWipeCommand): string {
   return [
     'Marathon keeps the task of a dead host until Mesos gives the host up, which takes five minutes on DC/OS.',
-    ...silent.map(({ id, host }) => `If ${host} is down, run: dcos marathon task stop --wipe ${quote(id)}`),
+    ...silent.map(({ id, host }) => `If ${host} is down, run: ${wipeCommand(id)}`),
   ].join('\n');
 }
 

@@ -165,7 +165,7 @@ async function serveStatus(
 }
 
 /** The file name includes a hash of the discovery options, so proxies of different clusters can share a directory. */
-function savedViewPathOf({
+export function savedViewPathOf({
   dataDir,
   frameworkName,
   masterUrls,

@@ -21,14 +21,16 @@ async function deploying({ hasWorked = true } = {}) {
   let nowMs = 0;
   let app: MarathonApp = { instances: 1, version: 'v1', tasks: [task('old', 'TASK_RUNNING', 'v1')] };
   let failures = 0;
+  let isAway = false;
   const watch = watchApp(
     {
-      read: async () => app,
+      read: async () => (isAway ? Promise.reject(new Error('no answer')) : app),
+      wipeCommand: (id) => `wipe ${id}`,
       ask: async () => ({ state: 'silent', why: 'no answer' }),
       logAdvice: () => 'See stderr.',
       queueAdvice: 'See the queue.',
     },
-    { ...createSystemClock(), monotonicMs: () => nowMs },
+    { ...createSystemClock(), monotonicMs: () => nowMs, pausedMs: () => 0 },
   );
   if (hasWorked) await watch.look();
 
@@ -44,7 +46,12 @@ async function deploying({ hasWorked = true } = {}) {
       lastTaskFailure: { taskId: `${failures}`, host: 'a', state, message, version: 'v2' },
     });
   };
-  return { look, fail };
+  const lookInVain = async (afterMs: number): Promise<void> => {
+    isAway = true;
+    await look({}, afterMs);
+    isAway = false;
+  };
+  return { look, fail, lookInVain };
 }
 
 test.for<[message: string, advice: string, missingPath?: string]>([
@@ -119,6 +126,39 @@ test.for<[string, MarathonTask[], number]>([
     expect(await first.look({ tasks }, 20 * MINUTE_MS)).toMatchObject({ state: 'silent' });
   },
 );
+
+test('the time in which Marathon does not answer counts against no app', async () => {
+  const { look, lookInVain } = await deploying();
+  await look();
+  await lookInVain(MINUTE_MS);
+  expect(await look({}, MINUTE_MS)).toMatchObject({ state: 'silent' });
+  expect(await look({}, 2 * MINUTE_MS)).toMatchObject({ isFinal: true });
+});
+
+test('a running task was launched, whatever has failed on other agents', async () => {
+  const { fail } = await deploying();
+  await fail(NO_MOUNT);
+  await fail(NO_MOUNT);
+  expect(await fail(NO_MOUNT, [task('good', 'TASK_RUNNING')])).toMatchObject({ isFinal: false });
+
+  const last = await fail(NO_MOUNT);
+  expect(last).toMatchObject({ isFinal: true });
+  expect(last).not.toHaveProperty('exit.unlaunched');
+});
+
+test('an exit code comes with its meaning', async () => {
+  const { fail } = await deploying();
+  expect(await fail('Command exited with status 7')).toMatchObject({
+    exit: { report: expect.stringContaining('Exit code 7 means that etcd is missing') },
+  });
+});
+
+test('an old task that does not end comes with the way to wipe it', async () => {
+  const { look } = await deploying();
+  const tasks = [task('old', 'TASK_RUNNING', 'v1')];
+  expect(await look({ tasks })).toMatchObject({ why: expect.not.stringContaining('wipe') });
+  expect(await look({ tasks }, MINUTE_MS)).toMatchObject({ why: expect.stringContaining('run: wipe old') });
+});
 
 test('only running schedulers of the same name are a twin, and a list that cannot be read is reported', async () => {
   const scheduler = (name: string) => ({ ETCD_MESOS_FRAMEWORK_NAME: name, ETCD_MESOS_STATE_DIR: 'state' });
