@@ -12,10 +12,11 @@ import { isFollowerDirectory } from '../runtime/follower/follower-config.ts';
 import { followerError } from '../runtime/http/scheduler-client.ts';
 import { createSystemClock } from '../runtime/machine/clock.ts';
 import { endDespiteHungFiles } from '../runtime/machine/hung-files.ts';
+import { admitDoubts } from '../runtime/option-doubts.ts';
 import { isDirectory } from '../runtime/scheduler/config-file.ts';
 import { noteCircumstances } from './common/advised-options.ts';
 import type { Paint } from './common/colours.ts';
-import { printResult } from './common/output.ts';
+import { printNote, printResult } from './common/output.ts';
 import { applyLines, readConfiguration } from './common/reader.ts';
 import { labelledLines, textOf } from './common/text-layout.ts';
 
@@ -36,7 +37,8 @@ export function register(command: Command): void {
       const directory = configFileOf(inputs);
       if (directory !== null && isFollowerDirectory(directory)) throw followerError(directory);
 
-      const { options } = await readOptions(inputs, signal);
+      const { options, doubts } = await readOptions(inputs, signal);
+      for (const { message } of admitDoubts(doubts)) printNote(String(message));
       if (directory !== null && (await isDirectory(directory)))
         noteCircumstances({ configuration: findDirectoryToEdit(directory) });
 

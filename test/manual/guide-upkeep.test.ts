@@ -102,7 +102,7 @@ test('docs/upgrade.md from the last release, a changed option, and a newer etcd'
   // Where no later etcd is installed, one more byte makes this another binary.
   const { path, version } = acceptedEtcds().at(-1) ?? expect.unreachable();
   await operator.run(`mkdir newer; cp ${quote(dirname(path))}/etcd* newer; echo >>newer/etcd`);
-  operator.places.set('etcd-v3.7.4-linux-amd64', 'newer');
+  operator.places.set('etcd-v3.7.5-linux-amd64', 'newer');
   await expectAllRestarted('docs/update.md', 'Upgrade etcd');
   expect(new Set((await view()).members.map(({ etcdVersion }) => etcdVersion))).toEqual(
     new Set([version.text]),

@@ -3,10 +3,12 @@ import { standInText } from '../../assessment/copy-status.ts';
 import {
   deadHostDelayText,
   fateLines,
+  nextStepOf,
   unreachableHostsOf,
   unreadLines,
 } from '../../assessment/outage-status.ts';
 import { statusLine } from '../../assessment/phrase.ts';
+import { kindOf } from '../../assessment/problems.ts';
 import { describeLoss, verdictOf } from '../../assessment/recovery-status.ts';
 import { command, readMessage, sentences } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
@@ -21,6 +23,7 @@ import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
 import { confirm } from '../common/confirm.ts';
+import { forReader } from '../common/reader.ts';
 import { connect } from '../common/scheduler-flags.ts';
 import { labelledSection, paragraph, textOf } from '../common/text-layout.ts';
 import {
@@ -70,6 +73,7 @@ async function recover(flags: Flags): Promise<void> {
   const view = flags.source === 'disks' ? await client.view() : await viewWithArchive(client, stream);
   const outlook = outlookIn(view);
   stream.write(renderOutlook(view.framework.name, outlook, paintFor(stream, process.env)));
+  stream.write(renderNextStep(view, outlook));
   if (!outlook.mayRecover) {
     throw new RecoveryCommandError(
       'nothing-to-recover',
@@ -182,4 +186,13 @@ function renderOutlook(name: string, outlook: RecoveryOutlook, paint: Paint): st
     ...labelledSection('members', fateLines(outlook), paint),
     ...labelledSection('choices for --source, best first', choices, paint),
   ]);
+}
+
+/** The advice of `status`, which may know a way that loses less than a recovery. */
+function renderNextStep(view: PublishedView, outlook: RecoveryOutlook): string {
+  const next = nextStepOf(view, outlook);
+  const hasRemedy = view.blocked.some(({ code }) => kindOf(code).keepsMemberDown);
+  if (next.command.startsWith('recover') && !hasRemedy) return '';
+
+  return textOf(['', ...paragraph(next.advice), `  ${forReader(command(next.command))}`]);
 }

@@ -49,7 +49,12 @@ function answerScaleCommand(
       sentences`cannot scale the cluster from ${record.size} to ${size} members: ${objection}`,
       HINT,
     );
-  const message = `scaling the cluster from ${record.size} to ${size} members`;
+  // `init` turns it off for a single member, whose clients would have to wait for it.
+  const lacksDefragmentation = record.size === 1 && spec.defragment?.freeShare === 0;
+  const note = lacksDefragmentation
+    ? '. Automatic defragmentation is off: to turn it on, set the option defragment-threshold to 50'
+    : '';
+  const message = `scaling the cluster from ${record.size} to ${size} members${note}`;
   record.scaling = scalingFrom(record, by, seen.wallMs);
   record.size = size;
   record.sizeOption = option === size ? null : option;
