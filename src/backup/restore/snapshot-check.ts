@@ -54,7 +54,10 @@ export async function checkSnapshotFile(
   }
 }
 
-/** Yields the unpacked content of a file. Throws before it ends if {@link checkSnapshotFile} would. */
+/**
+ * Yields the unpacked content of a file, without a long tail after its database, as a preallocated file has. Throws
+ * before it ends if {@link checkSnapshotFile} would.
+ */
 export async function* checkedContent(
   file: AsyncIterable<Uint8Array>,
   quotaBytes: number,
@@ -65,9 +68,10 @@ export async function* checkedContent(
     checkSize(databaseBytes, quotaBytes);
     const hashes = createHashCheck('the file');
     for await (const part of content.parts()) {
+      const roomBytes = databaseBytes + SPARE_BYTES_MAX - hashes.sizeBytes;
       hashes.update(part);
       checkFileSize(hashes.sizeBytes, quotaBytes);
-      yield part;
+      if (roomBytes > 0) yield part.subarray(0, roomBytes);
     }
     const { sizeBytes } = hashes;
     const neededBytes = databaseBytes + (lacksHash(sizeBytes) ? 0 : HASH_BYTES);
