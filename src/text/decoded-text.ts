@@ -10,16 +10,16 @@ export class TextError extends CodedError<'not-text'> {}
  */
 export function decodeText(bytes: Uint8Array, name: string): string {
   const decoded = decode(bytes);
-  if ('problem' in decoded && isBinary(bytes)) {
+  if ('problem' in decoded && !isBinary(bytes)) {
     throw new TextError('not-text', `${name} contains ${decoded.problem}`, {
-      hint:
-        'The file looks binary, so an editor would destroy it. Convert a copy. A certificate or a TLS key must be PEM: ' +
-        'see `openssl x509`, `openssl pkey` or `openssl pkcs12`. An archive’s key must be 64 hex digits: see `xxd -p -c 32`.',
+      hint: 'Save the file as UTF-8. Most editors let you choose the encoding.',
     });
   }
   if ('problem' in decoded) {
     throw new TextError('not-text', `${name} contains ${decoded.problem}`, {
-      hint: 'Save the file as UTF-8. Most editors let you choose the encoding.',
+      hint:
+        'An editor would destroy it, so convert a copy. A certificate or a TLS key must be PEM: see `openssl x509`, ' +
+        '`openssl pkey` or `openssl pkcs12`. An archive’s key must be 64 hex digits: see `xxd -p -c 32`.',
     });
   }
   // Strip byte order marks on every line, because a file that was joined from several files can contain more than one.

@@ -14,12 +14,11 @@ import { describeAccess, type ProxyAccess, proxyAddressesOf } from '../../instal
 import { gapsOf, ownFileKeysOf, type Setup, SetupError } from '../../install/setup/setup.ts';
 import { directoriesIn, isBucket } from '../../protocol/options/directory-options.ts';
 import { readOptionTable } from '../../protocol/options/option-reader.ts';
-import { givenOptions } from '../../protocol/options/option-sources.ts';
+import { givenOptions, throwIfAny } from '../../protocol/options/option-sources.ts';
 import { SCHEDULER_TABLE } from '../../protocol/options/option-table.ts';
 import { type GivenOptions, OPTIONS, type OptionKey, optionSpec } from '../../protocol/options/options.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
-import { admitDoubts } from '../../runtime/option-doubts.ts';
 import { renderSetupCheck } from '../check.ts';
 import { paintFor } from '../common/colours.ts';
 import { configOption } from '../common/directory-defaults.ts';
@@ -76,7 +75,7 @@ export function register(command: Command): void {
 async function init(command: Command): Promise<void> {
   const inputs = { argv: command.args, environment: process.env, file: null };
   const typed = givenOptions(inputs);
-  admitDoubts(readOptionTable(SCHEDULER_TABLE, inputs).findings.doubts);
+  throwIfAny(readOptionTable(SCHEDULER_TABLE, inputs).findings.doubts);
 
   const given = process.stdin.isTTY ? await askForRest(command, typed) : typed;
   const flags = command.opts<Flags>();

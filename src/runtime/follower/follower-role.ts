@@ -11,10 +11,8 @@ import { Follower } from '../../framework/follower/follower.ts';
 import type { FollowerOptions } from '../../framework/follower/follower-ports.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
 import type { ResolvedOptions } from '../../protocol/options/option-sources.ts';
-import { showsArchive } from '../archive/archive-presence.ts';
 import { type BackupDisk, diskWarningsOf, watchBackupDisks } from '../archive/backup-disks.ts';
 import { createArchiveAccess } from '../archive/scheduler-archive.ts';
-import { placeOf } from '../archive/scheduler-places.ts';
 import { probeEtcd } from '../http/etcd-probe.ts';
 import { type ExternalEtcd, openExternalEtcd } from '../http/external-etcd.ts';
 import { createLogger } from '../log/logger.ts';
@@ -24,7 +22,7 @@ import { admitDoubts } from '../option-doubts.ts';
 import { StartError } from '../start-error.ts';
 import { openFileStateStore } from '../state/file-state-store.ts';
 import { startFollowerServer } from './follower-server.ts';
-import { loadFollowerState, readKnownArchive } from './follower-state.ts';
+import { loadFollowerState } from './follower-state.ts';
 import { openKeyFiles } from './key-files.ts';
 import { createOtherClocks } from './other-clocks.ts';
 
@@ -48,7 +46,7 @@ export async function runFollower(
 ): Promise<void> {
   const { options, warnings, doubts } = resolved;
   const clock = createSystemClock();
-  const mistakes = admitDoubts(doubts, doubts.length > 0 && (await hasArchive(options, clock)));
+  const mistakes = await admitDoubts(doubts, options);
 
   const log = createLogger({ level: options.logLevel });
   log.info('follower starts', { version: VERSION, build: BUILD_ID, node: process.version, pid: process.pid });
@@ -64,13 +62,6 @@ export async function runFollower(
     await etcd.close();
   }
   log.info('follower stopped');
-}
-
-/** The state answers first, because the location may be away. */
-async function hasArchive(options: FollowOptions, clock: Clock): Promise<boolean> {
-  const location = placeOf(options.archive, options);
-  const known = await readKnownArchive(options.stateDir).catch(() => null);
-  return known?.place === location.archive || (await showsArchive(location, clock));
 }
 
 async function serve(parts: Parts, signal: AbortSignal): Promise<void> {

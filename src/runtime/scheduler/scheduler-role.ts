@@ -79,7 +79,7 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
   });
   if (resolved === null) return;
   const { options, warnings, doubts } = resolved;
-  const mistakes = admitDoubts(doubts);
+  const mistakes = await admitDoubts(doubts, options);
   const recentLog = createRecentLines(SCHEDULER_LOG_LINES);
   const log = createLogger({ level: options.logLevel, onLine: recentLog.add });
   log.info('scheduler starts', {

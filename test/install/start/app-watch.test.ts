@@ -139,7 +139,9 @@ test('a running task was launched, whatever has failed on other agents', async (
   const { fail } = await deploying();
   await fail(NO_MOUNT);
   await fail(NO_MOUNT);
-  expect(await fail(NO_MOUNT, [task('good', 'TASK_RUNNING')])).toMatchObject({ isFinal: false });
+  expect(
+    await fail(NO_MOUNT, [{ ...task('good', 'TASK_RUNNING'), startedAt: new Date().toISOString() }]),
+  ).toMatchObject({ isFinal: false });
 
   const last = await fail(NO_MOUNT);
   expect(last).toMatchObject({ isFinal: true });

@@ -71,6 +71,7 @@ const withOrderKey = (digest: string): Answer =>
   answer({ 'order-key-file': { name: 'order-key.pem', atStart: digest, now: digest } });
 const ON_AGENTS = { copyLines: ['the loop'] };
 const NEW_SITE = { master: 'http://new:5050', bootstrap: 'restore' };
+const UNINSTALLED = answer({}, { uninstall: { confirmed: true, done: true, skipped: [] } });
 const OTHER_KEY = answer({ 'archive-key-file': { name: 'archive.key', atStart: 'old', now: 'old' } });
 
 interface Case extends Partial<SchedulerService>, Partial<Consent> {
@@ -289,4 +290,34 @@ test.for([
   expect(changesBetween({}, settingsOf(values)).map(describeChange)).toEqual([
     expect.not.stringContaining('hush'),
   ]);
+});
+
+test('a restart beside a silent standby comes with its risk', () => {
+  const sighting = { ...answer(), restartRisk: 'wipe it' };
+  expect(planFor({ sighting, ...change('mem') })).toMatchObject({ service: { notes: ['wipe it'] } });
+  expect(planFor({ sighting })).toMatchObject({ service: { notes: [] } });
+});
+
+test('after an uninstall, backups that were seen stop a new cluster, and unseen ones get a warning', () => {
+  const seen = observationFor({ sighting: UNINSTALLED });
+  const waysOn = expect.stringContaining('--bootstrap=restore');
+  expect(planScheduler({ ...seen, oldBackups: ['/mnt/archive'] }, NO_CONSENT)).toMatchObject({
+    code: 'check-failed',
+    hint: waysOn,
+  });
+  expect(planScheduler(seen, NO_CONSENT)).toMatchObject({ service: { notes: [waysOn] } });
+});
+
+test('a mistaken path is refused only if it is new', () => {
+  const path = { option: 'archiveCopy', value: 'false' };
+  const doubts = [
+    { code: 'bad-value', where: 'archive-copy', message: 'it is false', hint: '', path },
+  ] as const;
+  const planWith = (given: Case): Plan | SetupError => {
+    const seen = observationFor(given);
+    return planScheduler({ ...seen, wanted: { ...seen.wanted, doubts } }, NO_CONSENT);
+  };
+
+  expect(planWith(change('archive-copy'))).toBeInstanceOf(SetupError);
+  expect(planWith(change('mem'))).not.toBeInstanceOf(SetupError);
 });

@@ -12,10 +12,16 @@ test.for([
   expect(endpoints.kind.parse(text)).toEqual({ value });
 });
 
-test.for(['', '2379', 'a:1,', 'a:1 b:1', 'ftp://a:1', 'http://root:secret@a:1', 'http://a:1/v3', 'a:65536'])(
-  '--endpoints refuses "%s"',
-  (text) => expect(endpoints.kind.parse(text)).toBeNull(),
-);
+test.for([
+  '',
+  '2379',
+  'a:1,,b:1',
+  'a:1 b:1',
+  'ftp://a:1',
+  'http://root:secret@a:1',
+  'http://a:1/v3',
+  'a:65536',
+])('--endpoints refuses "%s"', (text) => expect(endpoints.kind.parse(text)).toBeNull());
 
 test('--etcd-user refuses a password, and keeps it out of messages', () => {
   expect(etcdUser.kind.parse('root:secret')).toEqual({

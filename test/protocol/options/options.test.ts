@@ -372,7 +372,7 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
       'http://10.0.0.1',
       'http://a:2379/v3',
       'http://root:secret@a:2379',
-      'http://a:2379,',
+      'http://a:2379,,',
     ],
   },
   moveFromCaFile: { good: [['/etc/ca.crt', '/etc/ca.crt']], bad: [''] },
