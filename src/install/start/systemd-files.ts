@@ -39,7 +39,7 @@ export async function readReceipt(home: string): Promise<Receipt | null> {
   throw new SetupError('step-failed', `${file} is damaged`, { hint: 'Delete it, and repeat your command.' });
 }
 
-export const hashOf = (content: Uint8Array): string => createHash('sha256').update(content).digest('hex');
+const hashOf = (content: Uint8Array): string => createHash('sha256').update(content).digest('hex');
 
 /** Divides the files that the values name. `copies` has the option of each file, and `outside` the file of each option. */
 export function filesIn(values: Settings): { readonly copies: Settings; readonly outside: Settings } {
@@ -63,6 +63,8 @@ export interface Copy {
   /** A file that may be large is never held in memory. */
   readonly content: Uint8Array | { readonly copyOf: string };
   readonly hash: string;
+  /** See {@link hashText}. */
+  readonly textHash: string;
 }
 
 const mayBeLarge = (option: string): boolean =>
@@ -71,13 +73,14 @@ const mayBeLarge = (option: string): boolean =>
 export async function readCopy(source: string, name: string, option: string): Promise<Copy> {
   const file = path.join(source, name);
   if (!existsSync(file)) throw new SetupError('directory-incomplete', `${source} lacks ${name}`);
-  if (mayBeLarge(option)) return { name, option, content: { copyOf: file }, hash: await hashLargeFile(file) };
+  if (!mayBeLarge(option)) return createCopy(name, option, await readSmallFile(file));
 
-  return createCopy(name, option, await readSmallFile(file));
+  const hash = await hashLargeFile(file);
+  return { name, option, content: { copyOf: file }, hash, textHash: hash };
 }
 
 export function createCopy(name: string, option: string, content: Uint8Array): Copy {
-  return { name, option, content, hash: hashOf(content) };
+  return { name, option, content, hash: hashOf(content), textHash: hashText(content) };
 }
 
 async function hashLargeFile(file: string): Promise<string> {
@@ -95,7 +98,7 @@ export interface InspectedCopy {
 
 export async function inspectCopy(
   home: string,
-  { name, option, content, hash }: Copy,
+  { name, option, content, hash, textHash }: Copy,
   { user, uid }: Account,
 ): Promise<InspectedCopy> {
   const file = path.join(home, name);
@@ -109,7 +112,7 @@ export async function inspectCopy(
 
   const old = await readCopy(home, name, option);
   if (old.hash !== hash) {
-    if (isSameText(old.content, content)) return { name, hasChanged: false, steps: [write] };
+    if (old.textHash === textHash) return { name, hasChanged: false, steps: [write] };
 
     const keepKey = when(
       isKeyOption(option),
@@ -120,13 +123,12 @@ export async function inspectCopy(
   return { name, hasChanged: false, steps: when(found.uid !== uid || (found.mode & 0o777) !== mode, write) };
 }
 
-/** The service reads both alike, as after an editor has changed the line endings or the encoding. */
-function isSameText(one: Copy['content'], other: Copy['content']): boolean {
-  if ('copyOf' in one || 'copyOf' in other) return false;
+/** A text has the same hash with any line endings and in any encoding, because the service reads these alike. */
+function hashText(content: Uint8Array): string {
   try {
-    return decodeText(one, '').replace(/\n+$/, '') === decodeText(other, '').replace(/\n+$/, '');
+    return hashOf(Buffer.from(decodeText(content, '')));
   } catch {
-    return false;
+    return hashOf(content);
   }
 }
 

@@ -22,7 +22,6 @@ import {
   type Copy,
   createCopy,
   filesIn,
-  hashOf,
   inspectCopy,
   inspectLeftovers,
   RECEIPT_FILE,
@@ -228,12 +227,17 @@ async function inspectFiles(
   const ofValues = createCopy(path.basename(valuesFileOf(unit)), 'config', content);
   const inspected = await Promise.all(copies.map((copy) => inspectCopy(home, copy, account)));
 
-  const hashes: Record<string, string> = {};
-  for (const { name, hash } of when(isInPlace, ...copies, ofValues)) hashes[name] = hash;
+  const readInPlace = [...when(isInPlace, ...copies, ofValues)];
   // A scheduler tells by itself whether such a file has changed.
-  for (const file of when(unit.role === 'proxy', ...Object.values(named.outside)))
-    hashes[file] = hashOf((await unlessAbsent(readSmallFile(file))) ?? Buffer.of());
+  for (const [option, file] of when(unit.role === 'proxy', ...Object.entries(named.outside)))
+    readInPlace.push(createCopy(file, option, (await unlessAbsent(readSmallFile(file))) ?? Buffer.of()));
+
+  const hashes = Object.fromEntries(readInPlace.map(({ name, textHash }) => [name, textHash]));
   const old = await readReceipt(home);
+  // Release 0.8 has stored the hash of the bytes.
+  const edited = readInPlace.filter(
+    ({ name, hash, textHash }) => ![hash, textHash].includes(old?.hashes[name] ?? hash),
+  );
   const receipt: Receipt = {
     copies: { ...old?.copies, ...filesIn(installed).copies, ...named.copies },
     locations,
@@ -247,7 +251,7 @@ async function inspectFiles(
     isInPlace,
     changed: [
       ...inspected.filter(({ hasChanged }) => hasChanged).map(({ name }) => name),
-      ...Object.keys(hashes).filter((name) => (old?.hashes[name] ?? hashes[name]) !== hashes[name]),
+      ...edited.map(({ name }) => name),
     ],
     tokenChanges: await compareTokens(rolesFileIn(home, installed), rolesFileIn(source, values)),
     steps: [

@@ -7,7 +7,7 @@ import { temporaryDirectory } from '../../proxy/proxy-process.ts';
 
 test.for<[text: string, hasChanged: boolean]>([
   ['key\r\n', false],
-  ['\uFEFFkey', false],
+  ['\uFEFFkey\n', false],
   ['other\n', true],
 ])('a key that is saved as %j restarts the service: %s', async ([text, hasChanged], context) => {
   const home = temporaryDirectory(context);
