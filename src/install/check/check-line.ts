@@ -27,10 +27,9 @@ export function judged(result: Judged['result'], observed: Message, advice: Mess
 /** Such names resolve only inside DC/OS, where the scheduler will run. */
 const DCOS_NAME = /(ENOTFOUND|EAI_AGAIN) \S+\.(mesos|thisdcos\.directory)(?![\w.-])/;
 
-/** @param option what the error is about. A store's hints name its options without that prefix. */
+/** @param option what the error is about. */
 export function failureOf(error: unknown, option: Message): Judged {
-  const hint = hintOf(error, sentences`Check ${option}.`);
-  const advice = typeof hint === 'string' ? hint.replaceAll('--s3-', `${option}-s3-`) : hint;
+  const advice = hintOf(error, sentences`Check ${option}.`);
   const cause = describeError(error);
   if (!DCOS_NAME.test(cause)) return judged('failed', cause, advice);
   return judged('unknown', cause, 'To observe this, run the check on a host of the cluster.');

@@ -1,3 +1,4 @@
+import { type Message, optionName, sentences } from '../../base/message.ts';
 import { PLACE_OPTIONS, type PlacePrefix, prefixed } from '../stores/place-options.ts';
 import { STORE_KINDS, schemeOf } from '../stores/store-kinds.ts';
 import { ARCHIVE_OPTIONS, type ArchiveOptionKey } from './archive-options.ts';
@@ -15,11 +16,16 @@ export function archiveRules(given: GivenOptions): readonly Rule[] {
   const isUseless = given.initialSnapshotKeyFile !== null && given.initialSnapshot === null;
   return [
     ...placeRules(given),
-    [isUseless, name, `${name} is set without --initial-snapshot`, 'Remove this option.'],
+    [
+      isUseless,
+      name,
+      sentences`${optionName(name)} is set without ${optionName('--initial-snapshot')}`,
+      'Remove this option.',
+    ],
     [
       given.moveFrom !== null && given.initialSnapshot !== null,
       '--move-from',
-      '--move-from and --initial-snapshot are both set',
+      sentences`${optionName('--move-from')} and ${optionName('--initial-snapshot')} are both set`,
       'A new cluster has one source. Remove one of them.',
     ],
   ];
@@ -28,11 +34,18 @@ export function archiveRules(given: GivenOptions): readonly Rule[] {
 export function placeRules(given: GivenPlaces): readonly Rule[] {
   const { archive, archiveCopy } = given;
   if (archive === null)
-    return KEYS.map((key) => unused(given, key, '--archive is not', 'Set --archive, or remove this option.'));
+    return KEYS.map((key) =>
+      unused(
+        given,
+        key,
+        sentences`${optionName('--archive')} is not`,
+        'Set --archive, or remove this option.',
+      ),
+    );
   const ofCopy = KEYS.filter((key) => key.startsWith('archiveCopy'));
   const copyRules =
     archiveCopy === null
-      ? ofCopy.map((key) => unused(given, key, '--archive-copy is not', COPY_HINT))
+      ? ofCopy.map((key) => unused(given, key, sentences`${optionName('--archive-copy')} is not`, COPY_HINT))
       : otherKindRules(given, 'archiveCopy');
   if (copyRules.some(([isBroken]) => isBroken)) return copyRules;
   const scheme = schemeOf(archive);
@@ -42,7 +55,7 @@ export function placeRules(given: GivenPlaces): readonly Rule[] {
     [
       given.archiveSegmentIntervalMs === 0 && kind?.capabilities.isBilled === true,
       '--archive-segment-interval',
-      `--archive-segment-interval cannot be 0 for ${kind?.title} archive (${archive})`,
+      sentences`${optionName('--archive-segment-interval')} cannot be 0 for ${kind?.title ?? ''} archive (${archive})`,
       'Remove this option to use the default of 1s, or set an interval above 0.',
     ],
   ];
@@ -57,13 +70,13 @@ function otherKindRules(given: GivenPlaces, place: PlacePrefix): readonly Rule[]
       place === 'archive'
         ? `Remove this option, or set --archive ${STORE_KINDS[scheme].example}.`
         : COPY_HINT;
-    const why = `--${ARCHIVE_OPTIONS[place].name} is ${what}, ${given[place]}`;
+    const why = sentences`${optionName(`--${ARCHIVE_OPTIONS[place].name}`)} is ${what}, ${given[place] ?? ''}`;
     return [unused(given, prefixed(place, key), why, hint)];
   });
 }
 
 /** A default that is spelled out asks for nothing, and `--initial-snapshot` is read with the options of the archive. */
-function unused(given: GivenPlaces, key: ArchiveOptionKey, why: string, hint: string): Rule {
+function unused(given: GivenPlaces, key: ArchiveOptionKey, why: Message, hint: string): Rule {
   const { name, initial } = ARCHIVE_OPTIONS[key];
   const row = PLACE_OPTIONS.find((one) => name.endsWith(`-${one.name}`));
   const isForSnapshot =
@@ -71,5 +84,5 @@ function unused(given: GivenPlaces, key: ArchiveOptionKey, why: string, hint: st
     row.scheme === schemeOf(given.initialSnapshot ?? null) &&
     !key.startsWith('archiveCopy');
   const isAsked = given[key] !== initial && given[key] !== row?.usual && !isForSnapshot;
-  return [isAsked, `--${name}`, `--${name} is set, but ${why}`, hint];
+  return [isAsked, `--${name}`, sentences`${optionName(`--${name}`)} is set, but ${why}`, hint];
 }

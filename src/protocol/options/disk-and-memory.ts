@@ -1,3 +1,4 @@
+import { joinMessages, optionName, sentences } from '../../base/message.ts';
 import { formatSize } from './option-kinds.ts';
 import type { Rule } from './option-reading.ts';
 import type { SchedulerOptions } from './options.ts';
@@ -58,35 +59,39 @@ export function diskAndMemoryRules(options: SchedulerOptions): readonly Rule[] {
     [
       diskMb < diskMbMin,
       '--disk',
-      `--disk is ${formatSize(diskMb * MIB)}, but must be at least ${formatSize(diskMbMin * MIB)}. ` +
-        `A ${formatSize(quotaBytes)} database needs ${DATABASE_COPIES} times its size plus ${besideDatabaseMb(options)}MiB ` +
-        `for ${walDiskMb === null ? 'the write-ahead log' : 'Raft snapshots'}`,
+      joinMessages([
+        sentences`${optionName('--disk')} is ${formatSize(diskMb * MIB)}, but must be at least ${formatSize(diskMbMin * MIB)}. `,
+        sentences`A ${formatSize(quotaBytes)} database needs ${DATABASE_COPIES} times its size plus ${besideDatabaseMb(options)}MiB `,
+        sentences`for ${walDiskMb === null ? 'the write-ahead log' : 'Raft snapshots'}`,
+      ]),
       'Raise --disk or lower --quota-backend-bytes.',
     ],
     [
       walDiskMb !== null && walDiskMb < LOG_MB,
       '--wal-disk',
-      `--wal-disk is ${formatSize((walDiskMb ?? 0) * MIB)}, but the write-ahead log needs ${LOG_MB}MiB`,
+      sentences`${optionName('--wal-disk')} is ${formatSize((walDiskMb ?? 0) * MIB)}, but the write-ahead log needs ${LOG_MB}MiB`,
       'Raise --wal-disk, or omit the option to store the write-ahead log on the database volume.',
     ],
     [
       memMb < memMbMin,
       '--mem',
-      `--mem is ${formatSize(memMb * MIB)}, but a member needs at least ${memMbMin}MiB. ` +
-        `etcd and its supervisor use ${PROCESSES_MB}MiB, ` +
-        `and the key index takes an eighth of the ${formatSize(quotaBytes)} database quota`,
+      joinMessages([
+        sentences`${optionName('--mem')} is ${formatSize(memMb * MIB)}, but a member needs at least ${memMbMin}MiB. `,
+        sentences`etcd and its supervisor use ${PROCESSES_MB}MiB, `,
+        sentences`and the key index takes an eighth of the ${formatSize(quotaBytes)} database quota`,
+      ]),
       'Raise --mem or lower --quota-backend-bytes. Any extra memory is used to cache the database.',
     ],
     [
       storage === 'sandbox' && diskType === 'mount',
       '--disk-type',
-      '--disk-type is mount, but --storage sandbox cannot use MOUNT disks',
+      sentences`${optionName('--disk-type')} is mount, but ${optionName('--storage')} sandbox cannot use MOUNT disks`,
       sandboxHint,
     ],
     [
       storage === 'sandbox' && walDiskMb !== null,
       '--wal-disk',
-      '--wal-disk is set, but there are no volumes when --storage is sandbox',
+      sentences`${optionName('--wal-disk')} is set, but there are no volumes when ${optionName('--storage')} is sandbox`,
       sandboxHint,
     ],
   ];

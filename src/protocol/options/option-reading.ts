@@ -1,5 +1,5 @@
 import { hideCredentials } from '../../base/hide-credentials.ts';
-import { command, type Message, sentences } from '../../base/message.ts';
+import { command, type Message, type MessageFields, messageFields, sentences } from '../../base/message.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { nearest } from './near-name.ts';
@@ -10,19 +10,18 @@ import type { OptionTable } from './option-table.ts';
 import { variableOf } from './options.ts';
 
 /** An invalid option, or a conflict between several options. */
-export interface OptionProblem {
+export interface OptionProblem extends MessageFields {
   readonly code: 'unknown' | 'bad-value' | 'conflict' | 'missing' | 'contradiction';
   /** The option as the user wrote it, such as `--disk`, `DISK_LIMIT` or `node.disk in scheduler.json`. */
   readonly where: string;
-  readonly message: string;
   readonly hint: Message;
 }
 
 /** A combination of values that the scheduler refuses, with the parts of its {@link OptionProblem}. */
-export type Rule = readonly [isBroken: boolean, where: string, message: string, hint: string];
+export type Rule = readonly [isBroken: boolean, where: string, message: Message, hint: string];
 
-export function contradiction(where: string, message: string, hint: string): OptionProblem {
-  return { code: 'contradiction', where, message, hint };
+export function contradiction(where: string, message: Message, hint: string): OptionProblem {
+  return { code: 'contradiction', where, ...messageFields(message), hint };
 }
 
 /** A mistake with which an earlier release has started. Only a service that has already run with it may go on. */

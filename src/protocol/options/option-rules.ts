@@ -1,4 +1,5 @@
 import { formatDuration } from '../../base/duration.ts';
+import { joinMessages, optionName, sentences } from '../../base/message.ts';
 import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { archiveRules } from './archive-rules.ts';
 import { diskAndMemoryRules } from './disk-and-memory.ts';
@@ -46,13 +47,13 @@ function roleRules(given: GivenOptions): readonly Rule[] {
     [
       group === null,
       '--enforce-group-role',
-      `--enforce-group-role is true, but --group-role is ${groupRole === null ? 'not set' : `"${groupRole}"`}`,
+      sentences`${optionName('--enforce-group-role')} is true, but ${optionName('--group-role')} is ${groupRole === null ? 'not set' : `"${groupRole}"`}`,
       'Set --group-role (MESOS_ALLOCATION_ROLE on DC/OS) to the group’s role, or remove --enforce-group-role.',
     ],
     [
       group !== null && role !== null && role !== group,
       '--role',
-      `--role is "${role}", but the Marathon group requires the role "${group}" for quota accounting`,
+      sentences`${optionName('--role')} is "${role ?? ''}", but the Marathon group requires the role "${group ?? ''}" for quota accounting`,
       `Remove --role or set it to ${group}. Alternatively, turn off role enforcement for the group.`,
     ],
   ];
@@ -65,8 +66,10 @@ function etcdRules({ heartbeatIntervalMs, electionTimeoutMs, etcdFlags }: Schedu
     [
       electionTimeoutMs < minMs,
       '--election-timeout',
-      `--election-timeout is ${formatDuration(electionTimeoutMs)}, but must be at least ${formatDuration(minMs)}, ` +
-        `which is 5 times the --heartbeat-interval of ${formatDuration(heartbeatIntervalMs)}`,
+      joinMessages([
+        sentences`${optionName('--election-timeout')} is ${formatDuration(electionTimeoutMs)}, but must be at least ${formatDuration(minMs)}, `,
+        sentences`which is 5 times the ${optionName('--heartbeat-interval')} of ${formatDuration(heartbeatIntervalMs)}`,
+      ]),
       'Raise --election-timeout or lower --heartbeat-interval.',
     ],
     // etcd runs without a flag that it does not know, so an option such as `--tls` would be dropped.
@@ -74,7 +77,7 @@ function etcdRules({ heartbeatIntervalMs, electionTimeoutMs, etcdFlags }: Schedu
       (name): Rule => [
         isConfig(name) || (findOption('flag', name) !== null && !isEtcdFlag(name)),
         '--etcd-flags',
-        `--etcd-flags contains --${name}, which is an option of the scheduler, not a flag of etcd`,
+        sentences`${optionName('--etcd-flags')} contains ${optionName(`--${name}`)}, which is an option of the scheduler, not a flag of etcd`,
         'If the value of --etcd-flags may be empty, write --etcd-flags="$FLAGS".',
       ],
     ),
@@ -91,7 +94,12 @@ function portRules({ peerPort, clientPort, supervisorPort }: SchedulerOptions): 
   return ports.map(([name, port], index) => {
     const same = ports.slice(0, index).find(([, earlier]) => port !== 0 && earlier === port);
     const hint = 'Use different ports, or 0 for any port.';
-    return [same !== undefined, name, `${name} and ${same?.[0]} are both ${port}`, hint];
+    return [
+      same !== undefined,
+      name,
+      sentences`${optionName(name)} and ${optionName(same?.[0] ?? '')} are both ${port}`,
+      hint,
+    ];
   });
 }
 
@@ -100,8 +108,10 @@ function timeoutRules(options: SchedulerOptions): readonly Rule[] {
   const atLeast = (name: string, durationMs: number, minMs: number): Rule => [
     durationMs < minMs,
     name,
-    `${name} is ${formatDuration(durationMs)}, but must be at least ${formatDuration(minMs)} ` +
-      `because --election-timeout is ${formatDuration(electionTimeoutMs)}`,
+    joinMessages([
+      sentences`${optionName(name)} is ${formatDuration(durationMs)}, but must be at least ${formatDuration(minMs)} `,
+      sentences`because ${optionName('--election-timeout')} is ${formatDuration(electionTimeoutMs)}`,
+    ]),
     `Raise ${name}. Otherwise a normal leader election could be mistaken for a failure.`,
   ];
   return [
@@ -115,32 +125,32 @@ function credentialRules(options: SchedulerOptions): readonly Rule[] {
     [
       options.secretFile !== null && options.serviceAccount !== null,
       '--secret-file',
-      '--secret-file and --service-account-file are both set, but the scheduler can only use one of them',
+      sentences`${optionName('--secret-file')} and ${optionName('--service-account-file')} are both set, but the scheduler can only use one of them`,
       'Keep only the option for the authentication method that the masters require.',
     ],
     [
       options.apiToken !== null && options.apiTokenFile !== null,
       '--api-token',
-      '--api-token and --api-token-file are both set',
+      sentences`${optionName('--api-token')} and ${optionName('--api-token-file')} are both set`,
       'Remove one of the two options.',
     ],
     apiKeyRule(options),
     [
       options.tlsCaKeyFile !== null && options.tlsCaCertificateFile === null,
       '--tls-ca-key-file',
-      '--tls-ca-key-file is set, but --tls-ca-certificate-file is not',
+      sentences`${optionName('--tls-ca-key-file')} is set, but ${optionName('--tls-ca-certificate-file')} is not`,
       'Set both options, or neither.',
     ],
     [
       options.tlsCaCertificateFile !== null && options.tls !== 'required',
       '--tls-ca-certificate-file',
-      '--tls-ca-certificate-file is set, but --tls is not required',
+      sentences`${optionName('--tls-ca-certificate-file')} is set, but ${optionName('--tls')} is not required`,
       'Set --tls to required, or remove this option.',
     ],
     [
       options.zkAuthFile !== null && options.zkState === null && !options.masterUrls.some(isZooKeeperUrl),
       '--zk-auth-file',
-      '--zk-auth-file is set, but neither --zk-framework-persist nor --master has a ZooKeeper address',
+      sentences`${optionName('--zk-auth-file')} is set, but neither ${optionName('--zk-framework-persist')} nor ${optionName('--master')} has a ZooKeeper address`,
       'Set --zk-framework-persist zk://<host>:2181/<path>, or remove --zk-auth-file.',
     ],
   ];
@@ -154,31 +164,31 @@ function artifactRules(options: SchedulerOptions): readonly Rule[] {
     [
       artifactUri !== null && artifactFile !== null,
       '--artifact-uri',
-      '--artifact-uri and --artifact-file are both set',
+      sentences`${optionName('--artifact-uri')} and ${optionName('--artifact-file')} are both set`,
       'Remove one of the two options.',
     ],
     [
       artifactUri !== null && artifactSha256 === null,
       '--artifact-sha256',
-      '--artifact-uri is set without --artifact-sha256',
+      sentences`${optionName('--artifact-uri')} is set without ${optionName('--artifact-sha256')}`,
       'Set --artifact-sha256 to the checksum that sha256sum prints for the tarball.',
     ],
     [
       artifactSha256 !== null && tarball === null,
       '--artifact-sha256',
-      '--artifact-sha256 is set without --artifact-uri or --artifact-file',
+      sentences`${optionName('--artifact-sha256')} is set without ${optionName('--artifact-uri')} or ${optionName('--artifact-file')}`,
       'Specify the tarball with --artifact-uri or --artifact-file.',
     ],
     [
       artifactEtcdVersion !== null && tarball === null && artifactImage === null,
       '--artifact-etcd-version',
-      '--artifact-etcd-version is set without --artifact-uri, --artifact-file or --artifact-image',
+      sentences`${optionName('--artifact-etcd-version')} is set without ${optionName('--artifact-uri')}, ${optionName('--artifact-file')} or ${optionName('--artifact-image')}`,
       'Remove this option. The scheduler detects the version of the local etcd binary.',
     ],
     [
       artifactImage !== null && artifactUri !== null && artifactEtcdVersion === null,
       '--artifact-etcd-version',
-      '--artifact-image and --artifact-uri are set without --artifact-etcd-version',
+      sentences`${optionName('--artifact-image')} and ${optionName('--artifact-uri')} are set without ${optionName('--artifact-etcd-version')}`,
       'Set --artifact-etcd-version. The image and the tarball must both contain that version.',
     ],
     [
@@ -187,32 +197,32 @@ function artifactRules(options: SchedulerOptions): readonly Rule[] {
         tarball === null &&
         (etcdBinary !== null || etcdctlBinary !== null || artifact === 'checkout'),
       '--artifact-etcd-version',
-      'with --artifact-image and --artifact-etcd-version, members run only from the image and no local etcd is used',
+      sentences`with ${optionName('--artifact-image')} and ${optionName('--artifact-etcd-version')}, members run only from the image and no local etcd is used`,
       'Remove --artifact-etcd-version, or remove --etcd-binary, --etcdctl-binary and --artifact.',
     ],
     [
       containerizer === 'docker' && artifactImage === null,
       '--containerizer',
-      '--containerizer is "docker", but --artifact-image is not set',
+      sentences`${optionName('--containerizer')} is "docker", but ${optionName('--artifact-image')} is not set`,
       'Set --artifact-image, or remove --containerizer.',
     ],
     [
       artifact === 'checkout' && tarball !== null,
       '--artifact',
-      `--artifact is "checkout", but ${tarball} specifies a tarball`,
+      sentences`${optionName('--artifact')} is "checkout", but ${optionName(tarball ?? '')} specifies a tarball`,
       'Remove one of the two options.',
     ],
     [
       tarball !== null && (etcdBinary !== null || etcdctlBinary !== null),
       etcdBinary === null ? '--etcdctl-binary' : '--etcd-binary',
-      `${tarball} specifies a tarball, which contains its own etcd and etcdctl`,
+      sentences`${optionName(tarball ?? '')} specifies a tarball, which contains its own etcd and etcdctl`,
       'Remove --etcd-binary and --etcdctl-binary.',
     ],
   ];
 }
 
 function uninstallRules({ destroyData, uninstall }: SchedulerOptions): readonly Rule[] {
-  const message = '--destroy-data is set without --uninstall';
+  const message = sentences`${optionName('--destroy-data')} is set without ${optionName('--uninstall')}`;
   const hint = 'Remove --destroy-data, or set --uninstall=true to uninstall the service.';
   return [[destroyData === 'true' && uninstall === 'false', '--destroy-data', message, hint]];
 }
@@ -221,7 +231,7 @@ export function apiKeyRule(options: Pick<SchedulerOptions, 'apiKeyFile' | 'apiCe
   return [
     options.apiKeyFile !== null && options.apiCertificateFile === null,
     '--api-key-file',
-    '--api-key-file is set, but --api-certificate-file is not',
+    sentences`${optionName('--api-key-file')} is set, but ${optionName('--api-certificate-file')} is not`,
     'Set both options, or neither.',
   ];
 }

@@ -1,5 +1,5 @@
 import { CodedError } from '../../base/errors.ts';
-import { joinDistinctLines } from '../../base/message.ts';
+import { joinDistinctLines, listParts, readMessage } from '../../base/message.ts';
 import { withDefaults } from './option-defaults.ts';
 import { isConfig, splitFlags } from './option-flags.ts';
 import { mistakesOf } from './option-mistakes.ts';
@@ -88,10 +88,12 @@ export function configFileOf(inputs: Pick<OptionInputs, 'argv' | 'environment'>)
 
 /** If a message names a flag, appends the environment variable or file key that actually set the option. */
 function withOrigin(problem: OptionProblem, entries: readonly Entry<OptionKey>[]): OptionProblem {
+  const named = listParts(readMessage(problem)).flatMap((part) =>
+    typeof part === 'object' && 'option' in part ? [part.option] : [],
+  );
   const origins = entries.flatMap((entry) => {
     const flag = `--${optionSpec(entry.option).name}`;
-    const isNamed = new RegExp(`${flag}(?![a-z-])`).test(problem.message);
-    return isNamed && entry.where !== flag ? [`${flag} is set by ${entry.where}`] : [];
+    return named.includes(flag) && entry.where !== flag ? [`${flag} is set by ${entry.where}`] : [];
   });
   return origins.length === 0
     ? problem

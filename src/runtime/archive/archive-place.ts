@@ -78,7 +78,7 @@ export async function readArchiveKey(option: string, file: string | null = null)
 
 /** Opens the store without the encryption layer. Rejects with an {@link ArchiveStoreError}. */
 export const openArchiveStore: OpenStore = async (location, options, signal) => {
-  const { archive, optionPrefix = '--' } = location;
+  const { archive } = location;
   const scheme = schemeOf(archive);
   if (scheme === null) {
     if (!/^\w+:\/\//.test(archive)) return await openDirectoryArchiveStore(archive, options);
@@ -87,11 +87,7 @@ export const openArchiveStore: OpenStore = async (location, options, signal) => 
     });
   }
   const open = await OPENERS[scheme]();
-  return await open(location, options, signal).catch((cause: unknown) => {
-    if (!(cause instanceof ArchiveStoreError) || cause.hint === undefined) throw cause;
-    const hint = cause.hint.replaceAll(`--${scheme}-`, `${optionPrefix}${scheme}-`);
-    throw new ArchiveStoreError(cause.code, cause.message, { cause: cause.cause, hint });
-  });
+  return await open(location, options, signal);
 };
 
 /** How long a scheduler may take to finish a frame of which a verification has seen the beginning. */

@@ -24,7 +24,16 @@ export const openS3: OpenStore = async (location, options, signal) => {
   const credentials = file === undefined ? null : async () => await readCredentialsFile(file);
   await credentials?.();
   const pathStyle = location.s3PathStyle === true;
-  const s3 = { bucket, prefix, endpoint, region, pathStyle, caCertificates, credentials };
+  const s3 = {
+    bucket,
+    prefix,
+    endpoint,
+    region,
+    pathStyle,
+    caCertificates,
+    credentials,
+    optionPrefix: location.optionPrefix,
+  };
   return await openS3ArchiveStore(s3, signal, options);
 };
 

@@ -46,16 +46,22 @@ export class S3Bucket {
   readonly prefix: string;
   /** Says in a failure's message where the request went. */
   readonly #where: string;
+  readonly #optionPrefix: string | undefined;
   readonly #adapt: S3Connection['adapt'];
   /** Small objects by key and version. */
   readonly #known = new Map<string, Buffer>();
   #removesMany = true;
 
   /** @param folder comes before each key, and is not shown in messages */
-  constructor({ client, proxy, adapt }: S3Connection, { bucket, prefix }: S3Location, folder = '') {
+  constructor(
+    { client, proxy, adapt }: S3Connection,
+    { bucket, prefix, optionPrefix }: S3Location,
+    folder = '',
+  ) {
     const root = prefix === '' ? '' : `${prefix}/`;
     this.client = client;
     this.#adapt = adapt;
+    this.#optionPrefix = optionPrefix;
     this.bucket = bucket;
     this.prefix = root + folder;
     this.name = `s3://${bucket}/${root}`;
@@ -90,7 +96,8 @@ export class S3Bucket {
       });
     } catch (error) {
       throwIfAborted(signal);
-      if (!(error instanceof InvalidObjectState)) throw storeError(`${failure} in ${this.#where}`, error);
+      if (!(error instanceof InvalidObjectState))
+        throw storeError(`${failure} in ${this.#where}`, error, this.#optionPrefix);
       // Readers work round a damaged object, and so they must round this one.
       const where = `the storage class ${error.StorageClass ?? 'of a cold tier'}`;
       throw new ArchiveError('corrupt', `${failure} in ${this.name}: it is frozen in ${where}`, {
@@ -196,7 +203,7 @@ export class S3Bucket {
       } catch (error) {
         throwIfAborted(signal);
         breaks += 1;
-        if (breaks > RETRIES) throw storeError(`${failure} in ${this.#where}`, error);
+        if (breaks > RETRIES) throw storeError(`${failure} in ${this.#where}`, error, this.#optionPrefix);
       }
     }
   }

@@ -9,6 +9,8 @@ import { isCredentialsError, regionNamedBy } from './s3-errors.ts';
 import { proxyFor } from './s3-proxy.ts';
 
 export interface S3Location {
+  /** How the options of this location begin, for hints. */
+  readonly optionPrefix?: string | undefined;
   readonly bucket: string;
   /** The key prefix, without a trailing slash. It may be empty. */
   readonly prefix: string;

@@ -58,23 +58,12 @@ const STATUS_CODES: Readonly<Record<number, Code>> = {
   507: 'full',
 };
 
-const HINTS: Partial<Readonly<Record<Code, string>>> = {
-  denied:
-    'Credentials come from --s3-credentials-file, or else from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the files ' +
-    'in ~/.aws, or the instance role. docs/s3.md lists the required permissions.',
-  full: 'Free some space, or keep fewer backups.',
-};
-const NOT_REACHED =
-  'Check the S3 server address in --s3-endpoint. ' +
-  'If the way there leads through a proxy, check HTTPS_PROXY and NO_PROXY.';
+const NO_SPACE = 'Free some space, or keep fewer backups.';
 const STALLED =
   'The connection was open, but nothing moved. Check the load of the S3 server, and any proxy or firewall on the way.';
 const WRONG_TIME =
   'Correct the clock of this machine. S3 rejects requests if the clock is more than 15 minutes off.';
 const WRONG_LOCATION = 'Check the name and the region of the bucket.';
-const NOT_TRUSTED =
-  'Specify the CA of the S3 server with --s3-ca-file. ' +
-  'Also check that the host name matches the server’s certificate.';
 /** Errors that indicate a wrong bucket name or region. */
 const LOCATION_ERRORS: ReadonlySet<string> = new Set([
   'NoSuchBucket',
@@ -96,25 +85,37 @@ export function codeOf(error: unknown): Code {
   return STATUS_CODES[status] ?? (isRejected ? 'unsuitable' : 'unavailable');
 }
 
-export function storeError(what: string, cause: unknown): ArchiveStoreError {
+/** @param optionPrefix how the options of this location begin */
+export function storeError(what: string, cause: unknown, optionPrefix = '--'): ArchiveStoreError {
   if (cause instanceof ArchiveStoreError) return cause;
   const code = codeOf(cause);
-  const hint = hintFor(cause) ?? HINTS[code];
+  const hint = hintFor(cause, `${optionPrefix}s3-`);
   return new ArchiveStoreError(code, `${what}: ${describeResponse(cause)}`, {
     cause,
-    ...(hint === undefined ? {} : { hint }),
+    ...(hint === null ? {} : { hint }),
   });
 }
 
-function hintFor(error: unknown): string | null {
-  if (isUntrusted(error)) return NOT_TRUSTED;
+function hintFor(error: unknown, prefix: string): string | null {
+  if (isUntrusted(error))
+    return `Specify the CA of the S3 server with ${prefix}ca-file. Also check that the host name matches the server’s certificate.`;
   const name = error instanceof Error ? error.name : '';
   // Only its message tells the S3 client's timeout for a response from that for a connection.
   if (error instanceof StallError || /requestTimeout|of inactivity/.test(describeError(error)))
     return STALLED;
   if (name === 'RequestTimeTooSkewed') return WRONG_TIME;
   if (LOCATION_ERRORS.has(name)) return WRONG_LOCATION;
-  return codeOf(error) === 'unavailable' && statusOf(error) === null ? NOT_REACHED : null;
+
+  const code = codeOf(error);
+  if (code === 'unavailable' && statusOf(error) === null)
+    return `Check the S3 server address in ${prefix}endpoint. If the way there leads through a proxy, check HTTPS_PROXY and NO_PROXY.`;
+  if (code === 'denied') {
+    return (
+      `Credentials come from ${prefix}credentials-file, or else from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the files ` +
+      'in ~/.aws, or the instance role. docs/s3.md lists the required permissions.'
+    );
+  }
+  return code === 'full' ? NO_SPACE : null;
 }
 
 /**
