@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { EXIT } from '../../runtime/exit-code.ts';
-import { type Observation, WAYS_PAST_BACKUPS } from './plan.ts';
+import { WAYS_PAST_BACKUPS } from './old-backups.ts';
+import type { Observation } from './plan.ts';
 import type { Exit } from './platform.ts';
 
 /**

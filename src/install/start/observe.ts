@@ -11,7 +11,8 @@ import { openOrderKey } from '../../runtime/state/order-key-file.ts';
 import { ownFileKeysOf, readSetup, type Setup } from '../setup/setup.ts';
 import { schedulerOriginProblems } from './move-from-check.ts';
 import { newFileSteps } from './new-key.ts';
-import { beginsAfterUninstall, LOCATION_KEYS, type Observation } from './plan.ts';
+import { beginsAfterUninstall } from './old-backups.ts';
+import { LOCATION_KEYS, type Observation } from './plan.ts';
 import type { Platform, Settings, Sighting, Wanted } from './platform.ts';
 import type { Waiter } from './waiting.ts';
 

@@ -9,6 +9,7 @@ import { WATCHING } from '../../protocol/released-sentences.ts';
 import { EXIT } from '../../runtime/exit-code.ts';
 import { SetupError } from '../setup/setup.ts';
 import { hasChangedFile } from './differences.ts';
+import { backupsInTheWay, beginsAfterUninstall, WAYS_PAST_BACKUPS } from './old-backups.ts';
 import type {
   Answer,
   Difference,
@@ -75,7 +76,7 @@ export function planScheduler(seen: Observation, consent: Consent): Plan | Setup
   const awaitsNewKey = whyForeign !== null && Object.keys(wanted.newFiles).length > 0;
   const refusal =
     wrongSite(seen, consent) ??
-    backupsInTheWay(seen) ??
+    backupsInTheWay(seen.oldBackups ?? []) ??
     wouldNotWork(service.name, problems) ??
     (sighting.state === 'answers' && !awaitsNewKey ? uncopiedFiles(wanted, service, sighting) : null);
   if (refusal !== null) return refusal;
@@ -157,26 +158,6 @@ function withRestartNotes(plan: Plan, { sighting, wanted }: Observation): Plan {
       `No backups were seen from here, but a new cluster needs empty backup locations.\n${WAYS_PAST_BACKUPS}`,
     );
   return { ...plan, service: { ...plan.service, notes } };
-}
-
-export function beginsAfterUninstall({ options }: Wanted, sighting: Sighting): boolean {
-  const isUninstalled = sighting.state === 'answers' && sighting.view.uninstall?.done === true;
-  return isUninstalled && options.archive !== null && options.bootstrap !== 'restore';
-}
-
-export const WAYS_PAST_BACKUPS =
-  'To bring a cluster back from its backups, add --bootstrap=restore to your command. ' +
-  'For an empty cluster, move the backups aside, or name other locations in options.json.';
-
-function backupsInTheWay({ oldBackups = [] }: Observation): SetupError | null {
-  if (oldBackups.length === 0) return null;
-  return new SetupError(
-    'check-failed',
-    `the cluster is uninstalled, and its backups are still in ${oldBackups.join(' and ')}`,
-    {
-      hint: `Nothing was changed. ${WAYS_PAST_BACKUPS}`,
-    },
-  );
 }
 
 /** The installed service may have written to such a path, and must still be upgraded. */
