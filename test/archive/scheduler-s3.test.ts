@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import type { ArchiveSurvey } from '../../src/backup/upkeep/survey.ts';
 import type { Verification } from '../../src/backup/upkeep/verify.ts';
 import type { Ledger } from '../../src/drills/ledger.ts';
 import type { PublishedArchive } from '../../src/protocol/api/archive-view.ts';
-import type { ArchiveSurvey } from '../../src/runtime/archive/archive-place.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { type S3Server, s3ServerProgram, startS3Server } from '../contract/archive-store/s3-server.ts';
 import type { SchedulerProcess } from '../e2e/scheduler-process.ts';

@@ -1,10 +1,10 @@
 import { expect } from 'vitest';
 import { hashKv } from '../../src/backup/backend/hash-kv.ts';
 import { openArchive } from '../../src/backup/log/archive.ts';
+import type { ArchiveSurvey } from '../../src/backup/upkeep/survey.ts';
 import { verifyArchive } from '../../src/backup/upkeep/verify.ts';
 import { createEtcdClient } from '../../src/etcd/client.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
-import type { ArchiveSurvey } from '../../src/runtime/archive/archive-place.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { etcd3For } from '../../src/runtime/drills/etcd3-client.ts';
 import { createWorkDirectory } from '../../src/runtime/machine/local-work-directory.ts';

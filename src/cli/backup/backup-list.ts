@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
+import { type ArchiveSurvey, surveyArchive } from '../../backup/upkeep/survey.ts';
 import { describeError } from '../../base/errors.ts';
 import { printable } from '../../base/printable-text.ts';
 import { findBackupPlaces } from '../../install/setup/configured-places.ts';
-import { type ArchiveSurvey, surveyArchive } from '../../runtime/archive/archive-place.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
 import { lookAtPlaces, type Sight } from '../../runtime/restore/backup-places.ts';
 import { describeLead, describeLeftOut } from '../../runtime/restore/place-notes.ts';

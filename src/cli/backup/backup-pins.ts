@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { isPinName, timeText } from '../../backup/restore/restore-target.ts';
+import type { LaterWrites } from '../../backup/upkeep/pins.ts';
 import { countOf } from '../../base/quantities.ts';
 import { findLastWriteMs } from '../../protocol/released-sentences.ts';
-import type { LaterWrites } from '../../runtime/archive/archive-place.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { confirm } from '../common/confirm.ts';
 import { printResult } from '../common/output.ts';

@@ -1,5 +1,7 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { timeText } from '../../backup/restore/restore-target.ts';
+import type { RemovalPlan } from '../../backup/upkeep/retention.ts';
+import type { RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
 import { formatDuration, HOUR_MS, parseDurationMs } from '../../base/duration.ts';
 import { hasCode } from '../../base/errors.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
@@ -13,7 +15,6 @@ import {
   type Thinning,
   thinningKind,
 } from '../../protocol/options/thinning.ts';
-import type { RemovalPlan, RetentionPolicy } from '../../runtime/archive/archive-place.ts';
 import { integerParser, parserOf } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
 import { textOf } from '../common/text-layout.ts';

@@ -1,18 +1,15 @@
+import {
+  describeEndPin,
+  describeUncheckedGap,
+  isUncheckedGap,
+  selectEndPins,
+} from '../../backup/follow/follower-names.ts';
+import type { ArchiveSurvey, FullSurvey } from '../../backup/upkeep/survey.ts';
 import { command, sentences } from '../../base/message.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import { formatThinning, isThinning } from '../../protocol/options/thinning.ts';
-import {
-  type ArchiveSurvey,
-  describeEndPin,
-  describeUncheckedGap,
-  type Finding,
-  type FullSurvey,
-  isUncheckedGap,
-  type Problem,
-  selectEndPins,
-  type Verification,
-} from '../../runtime/archive/archive-place.ts';
+import type { Finding, Problem, Verification } from '../../runtime/archive/archive-place.ts';
 import type { StartCheck } from '../../runtime/restore/run-start-check.ts';
 import type { Paint } from '../common/colours.ts';
 import { forReader } from '../common/reader.ts';

@@ -1,12 +1,9 @@
+import { disagreementText } from '../../backup/restore/restore-proofs.ts';
+import { distanceText, timeText } from '../../backup/restore/restore-target.ts';
+import type { Synthesis } from '../../backup/upkeep/synthesis.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
-import type { Synthesis } from '../../runtime/archive/archive-place.ts';
-import {
-  disagreementText,
-  distanceText,
-  type RestoreOutcome,
-  timeText,
-} from '../../runtime/restore/run-restore.ts';
+import type { RestoreOutcome } from '../../runtime/restore/run-restore.ts';
 import type { Paint } from '../common/colours.ts';
 
 /** Follows the word "verified", wherever data was restored but could not be compared with a hash from etcd. */

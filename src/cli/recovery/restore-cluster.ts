@@ -1,8 +1,8 @@
 import { highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
+import { distanceText, parseTarget, timeText } from '../../backup/restore/restore-target.ts';
 import { option, sentences } from '../../base/message.ts';
 import { type RestorePreview, restorePreviewSchema } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
-import { distanceText, parseTarget, timeText } from '../../runtime/restore/run-restore.ts';
 import { paintFor } from '../common/colours.ts';
 import { confirm } from '../common/confirm.ts';
 import { connect } from '../common/scheduler-flags.ts';

@@ -121,26 +121,13 @@ export async function synthesizeWithin(
   );
 }
 
-export {
-  describeEndPin,
-  describeUncheckedGap,
-  isUncheckedGap,
-  selectEndPins,
-} from '../../backup/follow/follower-names.ts';
 export { readReports } from '../../backup/log/recovery-reports.ts';
 export { readRetention } from '../../backup/log/stored-retention.ts';
 export { findFull, findPin } from '../../backup/restore/single-backup.ts';
-export { type LaterWrites, pinBackup, unpinBackup, writesAfter } from '../../backup/upkeep/pins.ts';
-export {
-  describeDamagedEpoch,
-  planRemovals,
-  type RemovalPlan,
-  removePlanned,
-} from '../../backup/upkeep/retention.ts';
-export { longestOf, type RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
+export { pinBackup, unpinBackup, writesAfter } from '../../backup/upkeep/pins.ts';
+export { describeDamagedEpoch, planRemovals, removePlanned } from '../../backup/upkeep/retention.ts';
+export { longestOf } from '../../backup/upkeep/retention-policy.ts';
 export { replaceRule } from '../../backup/upkeep/stored-rule.ts';
-export type { ArchiveSurvey, FullSurvey, Problem } from '../../backup/upkeep/survey.ts';
-export { surveyArchive } from '../../backup/upkeep/survey.ts';
-export type { Synthesis } from '../../backup/upkeep/synthesis.ts';
+export type { Problem } from '../../backup/upkeep/survey.ts';
 export { listThinned } from '../../backup/upkeep/thinned-list.ts';
 export type { Finding, Verification } from '../../backup/upkeep/verify.ts';

@@ -1,3 +1,4 @@
+import { type ArchiveSurvey, surveyArchive } from '../../backup/upkeep/survey.ts';
 import { orAborted } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { ClientIdentity } from '../../etcd/port.ts';
@@ -8,7 +9,7 @@ import { resolveOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
 import { FRESH_MS } from '../../reconcile/observation.ts';
-import { type ArchiveSurvey, openArchiveToRead, surveyArchive } from '../archive/archive-place.ts';
+import { openArchiveToRead } from '../archive/archive-place.ts';
 import { placeOf } from '../archive/scheduler-places.ts';
 import { createConnector } from '../http/connector.ts';
 import { readSecretText } from '../machine/secret-file.ts';

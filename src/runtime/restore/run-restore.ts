@@ -28,9 +28,6 @@ import {
 } from './restore-programs.ts';
 import { assertFreeSpace } from './restore-room.ts';
 
-export { disagreementText } from '../../backup/restore/restore-proofs.ts';
-export { distanceText, parseTarget, timeText } from '../../backup/restore/restore-target.ts';
-
 export interface RestoreRequest
   extends Pick<SnapshotOptions, 'archive' | 'plan' | 'method' | 'raiseBy' | 'acceptsMismatch' | 'proofsMax'> {
   readonly programs: NamedPrograms;
