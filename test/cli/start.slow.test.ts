@@ -128,7 +128,9 @@ test.for<[string, string | null, string]>([
   const { at, cli } = await newDirectory('--run-with=marathon', '--artifact-image=image');
   if (content === null) rmSync(at('etcd/marathon.json'));
   else writeFileSync(at('etcd/marathon.json'), content);
-  const server = createServer((_, response) => void response.writeHead(404).end());
+  const server = createServer(({ url }, response) => {
+    response.writeHead(url === '/v2/apps' ? 200 : 404).end('{"apps": []}');
+  });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close());
 

@@ -45,8 +45,9 @@ async function revokeOnTerminal(context: TestContext, words: readonly string[], 
 
   let printed = '';
   terminal.stdout.setEncoding('utf8').on('data', (text: string) => {
+    const hadAsked = printed.includes('Yes in');
     printed += text;
-    if (printed.endsWith('[y/N] ')) terminal.stdin.write(`${answer}\n`);
+    if (!hadAsked && printed.includes('Yes in')) terminal.stdin.write(answer);
   });
   const [code] = await once(terminal, 'close');
   return { code, printed, revocations: api.commands.length };
