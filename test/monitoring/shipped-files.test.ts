@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { FOLLOWER_SERIES } from '../../src/framework/view/follower-metrics.ts';
+import { FOLLOWER_SERIES } from '../../src/follower/follower-metrics.ts';
 import { SERIES } from '../../src/framework/view/metrics.ts';
 import { ARCHIVE_STATES } from '../../src/protocol/api/archive-view.ts';
 import { outlookSchema } from '../../src/protocol/recovery/outlook.ts';

@@ -52,13 +52,13 @@ export interface Modules {
   'src/framework/adoption/seats-found-in-offers.ts': typeof import('../../src/framework/adoption/seats-found-in-offers.ts');
   'src/framework/api/api-trust.ts': typeof import('../../src/framework/api/api-trust.ts');
   'src/framework/archiving/archive-opening.ts': typeof import('../../src/framework/archiving/archive-opening.ts');
-  'src/framework/follower/claim.ts': {
+  'src/follower/claim.ts': {
     addEmptySegments(options: unknown, count: number, signal: AbortSignal): Promise<bigint>;
   };
-  'src/framework/follower/follower-host.ts': { withCheckedFulls(context: unknown, opened: object): object };
-  'src/framework/follower/left-spool.ts': { selectAfter(): readonly unknown[] };
-  'src/framework/follower/stale-spool.ts': typeof import('../../src/framework/follower/stale-spool.ts');
-  'src/framework/follower/standby-check.ts': { isRefused(): boolean };
+  'src/follower/follower-host.ts': { withCheckedFulls(context: unknown, opened: object): object };
+  'src/follower/left-spool.ts': { selectAfter(): readonly unknown[] };
+  'src/follower/stale-spool.ts': typeof import('../../src/follower/stale-spool.ts');
+  'src/follower/standby-check.ts': { isRefused(): boolean };
   'src/framework/mesos/mesos-view.ts': { withoutReturned(view: MesosView): MesosView['answered'] };
   'src/framework/mesos/offer-interest.ts': typeof import('../../src/framework/mesos/offer-interest.ts');
   'src/framework/mesos/task-states.ts': typeof import('../../src/framework/mesos/task-states.ts');

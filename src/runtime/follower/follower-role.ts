@@ -7,8 +7,8 @@ import { option, readHint, readMessage, sentences } from '../../base/message.ts'
 import type { Clock, Logger } from '../../base/ports.ts';
 import { createHistoryClient } from '../../etcd/history-client.ts';
 import { ETCD_QUOTA_DEFAULT_BYTES } from '../../etcd/quota.ts';
-import { Follower } from '../../framework/follower/follower.ts';
-import type { FollowerOptions } from '../../framework/follower/follower-ports.ts';
+import { Follower } from '../../follower/follower.ts';
+import type { FollowerOptions } from '../../follower/follower-ports.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
 import type { ResolvedOptions } from '../../protocol/options/option-sources.ts';
 import { type BackupDisk, diskWarningsOf, watchBackupDisks } from '../archive/backup-disks.ts';

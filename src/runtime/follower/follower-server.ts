@@ -1,11 +1,11 @@
 import type { Finding } from '../../assessment/problems.ts';
 import type { Clock, Logger, StateStore } from '../../base/ports.ts';
+import type { Follower } from '../../follower/follower.ts';
+import { createFollowerApi } from '../../follower/follower-api.ts';
+import { FOLLOWER_SERIES } from '../../follower/follower-metrics.ts';
+import { assessFollower } from '../../follower/follower-status.ts';
 import { createAudit } from '../../framework/api/api-audit.ts';
-import { createFollowerApi } from '../../framework/api/follower-api.ts';
 import { createFullRequests } from '../../framework/api/full-requests.ts';
-import type { Follower } from '../../framework/follower/follower.ts';
-import { FOLLOWER_SERIES } from '../../framework/view/follower-metrics.ts';
-import { assessFollower } from '../../framework/view/follower-status.ts';
 import { createRegistry } from '../../protocol/api/metric-series.ts';
 import { urlOf } from '../../protocol/launch.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';

@@ -4,7 +4,7 @@ import { jsonOf } from '../../base/body.ts';
 import { describeError, hasCode } from '../../base/errors.ts';
 import { option, sentences } from '../../base/message.ts';
 import { type Ids, type StateStore, StateStoreError } from '../../base/ports.ts';
-import type { FollowerOptions, FollowerState } from '../../framework/follower/follower-ports.ts';
+import type { FollowerOptions, FollowerState } from '../../follower/follower-ports.ts';
 import { readRecordIn } from '../state/file-state-store.ts';
 
 const recordSchema = z.object({

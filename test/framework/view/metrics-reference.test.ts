@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { OWN_SERIES } from '../../../src/framework/view/follower-metrics.ts';
+import { OWN_SERIES } from '../../../src/follower/follower-metrics.ts';
 import { SERIES } from '../../../src/framework/view/metrics.ts';
 import { METRIC_PREFIX, type MetricSeries } from '../../../src/protocol/api/metric-series.ts';
 import { PROXY_SERIES } from '../../../src/proxy/proxy-api.ts';

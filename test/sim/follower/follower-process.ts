@@ -1,9 +1,9 @@
 import { CodedError } from '../../../src/base/errors.ts';
 import type { Clock } from '../../../src/base/ports.ts';
 import type { HistoryClient } from '../../../src/etcd/history-client.ts';
-import { Follower } from '../../../src/framework/follower/follower.ts';
-import type { FollowerOptions, FollowerState } from '../../../src/framework/follower/follower-ports.ts';
-import { assessFollower } from '../../../src/framework/view/follower-status.ts';
+import { Follower } from '../../../src/follower/follower.ts';
+import type { FollowerOptions, FollowerState } from '../../../src/follower/follower-ports.ts';
+import { assessFollower } from '../../../src/follower/follower-status.ts';
 import { type CrashPoint, createCrashPoint } from '../crash-point.ts';
 import { createKillableProcess, type KillableProcess } from '../killable-process.ts';
 import { archiveOf } from '../process-archive.ts';

@@ -37,14 +37,14 @@ const BUGS: readonly Mutant[] = [
     name: 'follower-admits-any-full',
     about: 'a follower does not know the last writes of its own full backup (F2)',
     fault: 'restore of an idle cluster',
-    replace: { 'src/framework/follower/follower-host.ts': { withCheckedFulls: () => (_, opened) => opened } },
+    replace: { 'src/follower/follower-host.ts': { withCheckedFulls: () => (_, opened) => opened } },
   },
   {
     name: 'follower-appends-stale-spool',
     about: 'spooled writes that a restore has undone join the log that another follower has continued (F2)',
     fault: 'stale spool',
     replace: {
-      'src/framework/follower/stale-spool.ts': { setAsideStaleSpool: () => () => Promise.resolve() },
+      'src/follower/stale-spool.ts': { setAsideStaleSpool: () => () => Promise.resolve() },
     },
   },
   {
@@ -65,20 +65,20 @@ const BUGS: readonly Mutant[] = [
     name: 'follower-forgets-refusal',
     about: 'a refused follower takes the archive as soon as its writer is away (F7)',
     fault: 'foreign follower',
-    replace: { 'src/framework/follower/standby-check.ts': { isRefused: () => () => false } },
+    replace: { 'src/follower/standby-check.ts': { isRefused: () => () => false } },
   },
   {
     name: 'follower-spool-waits-for-etcd',
     about: 'a follower archives its spool only once etcd is back (F8)',
     fault: 'spool without etcd',
-    replace: { 'src/framework/follower/left-spool.ts': { selectAfter: () => () => [] } },
+    replace: { 'src/follower/left-spool.ts': { selectAfter: () => () => [] } },
   },
   {
     name: 'follower-fences-once',
     about: 'what a frozen writer appends after its successor has checked the history still counts (F4)',
     fault: 'late append',
     replace: {
-      'src/framework/follower/claim.ts': {
+      'src/follower/claim.ts': {
         addEmptySegments: (original) => (options, _count, signal) => original(options, 1, signal),
       },
     },

@@ -1,12 +1,9 @@
 import { Hono } from 'hono';
-import type { Logger } from '../../base/ports.ts';
-import { FOLLOWER_PATH, type FollowerStatus } from '../../protocol/api/follower-status.ts';
-import type { MetricRegistry } from '../../protocol/api/metric-series.ts';
-import { FOLLOWER_HEADER } from '../../protocol/api/token-header.ts';
-import { mountRoutes, reportErrors } from './api-access.ts';
-import { auditRoute } from './api-audit.ts';
-import { backupRoutes, type Objection } from './api-backup.ts';
-import type { Gate } from './api-guard.ts';
+import type { Logger } from '../base/ports.ts';
+import { mountRoutes, reportErrors } from '../framework/api/api-access.ts';
+import { auditRoute } from '../framework/api/api-audit.ts';
+import { backupRoutes, type Objection } from '../framework/api/api-backup.ts';
+import type { Gate } from '../framework/api/api-guard.ts';
 import {
   type ApiEnvironment,
   type ApiRoute,
@@ -14,8 +11,11 @@ import {
   json,
   metricsRoute,
   status,
-} from './api-routes.ts';
-import type { FullRequests } from './full-requests.ts';
+} from '../framework/api/api-routes.ts';
+import type { FullRequests } from '../framework/api/full-requests.ts';
+import { FOLLOWER_PATH, type FollowerStatus } from '../protocol/api/follower-status.ts';
+import type { MetricRegistry } from '../protocol/api/metric-series.ts';
+import { FOLLOWER_HEADER } from '../protocol/api/token-header.ts';
 
 export interface FollowerApiOptions {
   readonly view: () => FollowerStatus;

@@ -1,19 +1,19 @@
-import { ArchiveError, isKeyError } from '../../backup/errors.ts';
-import { readEndPins } from '../../backup/follow/end-pins.ts';
-import { FollowedCluster } from '../../backup/follow/followed-cluster.ts';
-import { isPredecessor, writerName } from '../../backup/follow/follower-names.ts';
-import type { Archive } from '../../backup/log/archive.ts';
-import type { Full } from '../../backup/log/full.ts';
-import type { Pin } from '../../backup/log/stored-retention.ts';
-import { ArchiveStoreError } from '../../backup/store/store-port.ts';
-import { backoffMs } from '../../base/backoff.ts';
-import { DeadlineError, orAborted, withDeadline } from '../../base/deadline.ts';
-import { formatAge } from '../../base/duration.ts';
-import { CodedError, describeError, hasCode } from '../../base/errors.ts';
-import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
-import type { FollowerView } from '../../protocol/api/follower-view.ts';
-import { findWriter, WATCH_MS } from '../adoption/living-writer.ts';
-import { SIGN_MS } from '../archiving/life-keeper.ts';
+import { ArchiveError, isKeyError } from '../backup/errors.ts';
+import { readEndPins } from '../backup/follow/end-pins.ts';
+import { FollowedCluster } from '../backup/follow/followed-cluster.ts';
+import { isPredecessor, writerName } from '../backup/follow/follower-names.ts';
+import type { Archive } from '../backup/log/archive.ts';
+import type { Full } from '../backup/log/full.ts';
+import type { Pin } from '../backup/log/stored-retention.ts';
+import { ArchiveStoreError } from '../backup/store/store-port.ts';
+import { backoffMs } from '../base/backoff.ts';
+import { DeadlineError, orAborted, withDeadline } from '../base/deadline.ts';
+import { formatAge } from '../base/duration.ts';
+import { CodedError, describeError, hasCode } from '../base/errors.ts';
+import { findWriter, WATCH_MS } from '../framework/adoption/living-writer.ts';
+import { SIGN_MS } from '../framework/archiving/life-keeper.ts';
+import type { PublishedArchive } from '../protocol/api/archive-view.ts';
+import type { FollowerView } from '../protocol/api/follower-view.ts';
 import { beginNextEpoch, type Claim, claimEpoch, endEpoch, readClaimedEnd, storePosition } from './claim.ts';
 import {
   createFollowedArchive,

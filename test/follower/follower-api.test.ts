@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
-import { createFollowerApi } from '../../../src/framework/api/follower-api.ts';
-import { FOLLOWER_SERIES } from '../../../src/framework/view/follower-metrics.ts';
-import { followerStatusSchema } from '../../../src/protocol/api/follower-status.ts';
-import type { FollowerView } from '../../../src/protocol/api/follower-view.ts';
-import { createRegistry } from '../../../src/protocol/api/metric-series.ts';
-import { createLogger } from '../../../src/runtime/log/logger.ts';
-import { AWAY, END_PIN, SERVING, STANDBY, sampleFollower } from '../sample-follower.ts';
-import { sampleArchive } from '../sample-view.ts';
-import { FAR, gateOf, NO_FULLS } from './api-fixture.ts';
+import { createFollowerApi } from '../../src/follower/follower-api.ts';
+import { FOLLOWER_SERIES } from '../../src/follower/follower-metrics.ts';
+import { followerStatusSchema } from '../../src/protocol/api/follower-status.ts';
+import type { FollowerView } from '../../src/protocol/api/follower-view.ts';
+import { createRegistry } from '../../src/protocol/api/metric-series.ts';
+import { createLogger } from '../../src/runtime/log/logger.ts';
+import { FAR, gateOf, NO_FULLS } from '../framework/api/api-fixture.ts';
+import { sampleArchive } from '../framework/sample-view.ts';
+import { AWAY, END_PIN, SERVING, STANDBY, sampleFollower } from './sample-follower.ts';
 
 const metrics = createRegistry(FOLLOWER_SERIES);
 

@@ -1,5 +1,5 @@
-import type { Archive } from '../../backup/log/archive.ts';
-import { describeError } from '../../base/errors.ts';
+import type { Archive } from '../backup/log/archive.ts';
+import { describeError } from '../base/errors.ts';
 import type { FollowerOptions, FollowerState } from './follower-ports.ts';
 
 type Identified = Pick<Archive, 'id'>;

@@ -1,5 +1,5 @@
-import type { Archive, Epoch } from '../../backup/log/archive.ts';
-import { option, sentences } from '../../base/message.ts';
+import type { Archive, Epoch } from '../backup/log/archive.ts';
+import { option, sentences } from '../base/message.ts';
 import { FollowError } from './follower-ports.ts';
 
 /* What a follower says if the archive has another etcd's history (rule F7). */

@@ -1,16 +1,16 @@
-import { placeConditions } from '../../assessment/conditions.ts';
-import { type Finding, kindOf } from '../../assessment/problems.ts';
+import { placeConditions } from '../assessment/conditions.ts';
+import { type Finding, kindOf } from '../assessment/problems.ts';
 import {
   describeEndPin,
   describeUncheckedGap,
   FOLLOWER_PREFIX,
   isUncheckedGap,
-} from '../../backup/follow/follower-names.ts';
-import { command, sentences, withMessageFields } from '../../base/message.ts';
-import type { FollowerStatus } from '../../protocol/api/follower-status.ts';
-import type { FollowerView } from '../../protocol/api/follower-view.ts';
-import { archiveWarningsOf } from './archive-warnings.ts';
-import { formatWarningsOf } from './format-warnings.ts';
+} from '../backup/follow/follower-names.ts';
+import { command, sentences, withMessageFields } from '../base/message.ts';
+import { archiveWarningsOf } from '../framework/view/archive-warnings.ts';
+import { formatWarningsOf } from '../framework/view/format-warnings.ts';
+import type { FollowerStatus } from '../protocol/api/follower-status.ts';
+import type { FollowerView } from '../protocol/api/follower-view.ts';
 
 /** An operator may have chosen such a location, as for a trial, so these do not make `backup status` fail. */
 const CHOSEN_RISKS: ReadonlySet<Finding['code']> = new Set(['backups-on-own-disk', 'backups-share-disk']);

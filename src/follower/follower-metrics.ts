@@ -1,7 +1,7 @@
-import type { FollowerStatus } from '../../protocol/api/follower-status.ts';
-import { FOLLOWER_ROLES } from '../../protocol/api/follower-view.ts';
-import { countByCode, labelled, type MetricSeries, one } from '../../protocol/api/metric-series.ts';
-import { ARCHIVE_SERIES } from './archive-metrics.ts';
+import { ARCHIVE_SERIES } from '../framework/view/archive-metrics.ts';
+import type { FollowerStatus } from '../protocol/api/follower-status.ts';
+import { FOLLOWER_ROLES } from '../protocol/api/follower-view.ts';
+import { countByCode, labelled, type MetricSeries, one } from '../protocol/api/metric-series.ts';
 import { isArchiving } from './follower-status.ts';
 
 type Series = MetricSeries<FollowerStatus>;

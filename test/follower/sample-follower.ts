@@ -1,7 +1,7 @@
-import { assessFollower } from '../../src/framework/view/follower-status.ts';
+import { assessFollower } from '../../src/follower/follower-status.ts';
 import type { FollowerStatus } from '../../src/protocol/api/follower-status.ts';
 import type { FollowedEndpoint, FollowerView } from '../../src/protocol/api/follower-view.ts';
-import { sampleArchive } from './sample-view.ts';
+import { sampleArchive } from '../framework/sample-view.ts';
 
 export const SERVING: FollowedEndpoint = {
   url: 'http://a:2379',
