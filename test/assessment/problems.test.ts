@@ -13,7 +13,9 @@ const CODES = ROWS.map(([code]) => code);
 test('each code has one row, and a place that detects it', () => {
   expect(new Set(CODES).size).toBe(CODES.length);
   const sources = readProject()
-    .filter(({ path }) => /^src\/(reconcile|framework|runtime|assessment\/(assess|conditions))/.test(path))
+    .filter(({ path }) =>
+      /^src\/(reconcile|framework|follower|runtime|assessment\/(assess|conditions))/.test(path),
+    )
     .map(({ text }) => text)
     .join('');
   const written = CODES.filter((code) => !/^order-|-holds-majority$/.test(code));
