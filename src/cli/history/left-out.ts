@@ -1,7 +1,9 @@
 import { printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
+import { lineOf } from '../../base/shell-quote.ts';
+import type { ObjectKey } from '../../undo/kubernetes/keys.ts';
 import type { Cause } from '../../undo/kubernetes/misfits.ts';
-import { keyText } from '../../undo/kubernetes/names.ts';
+import { keyText, nameObject } from '../../undo/kubernetes/names.ts';
 import type { UndoPlan } from '../../undo/plan.ts';
 import type { PreparedUndo } from '../../undo/ports.ts';
 import { paragraph } from '../common/text-layout.ts';
@@ -40,6 +42,7 @@ const STATES = { gone: 'is gone', terminating: 'is being deleted', different: 'i
 /** Nothing here shows whether the machine still runs. A Node without one would take pods that never start. */
 const NODE_GONE =
   'If its machine still runs, restart its kubelet, which registers it again, and repeat this undo. Otherwise create the pods anew.';
+const LOSES_DATA = 'If a new volume has data that you need, first give it the policy Retain.';
 const REMEDIES = {
   gone: { advice: 'Bring it back', options: { cascade: true } },
   terminating: { advice: 'Stop its deletion now', options: { cascade: true, 'before-deletion': true } },
@@ -118,6 +121,20 @@ function explain(cause: Cause, undo: PreparedUndo, flags: UndoFlags): Omit<LeftO
         command: commandWith(undo, flags, { cascade: true, prune: true }),
       };
     }
+    case 'hasPods':
+      return {
+        reason:
+          `The ${show(cause.owner.key)} was created again, and its pods would go on without an owner. ${LOSES_DATA} ` +
+          `To go back, delete it, which ENDS its pods, and when they are gone, ${repeatText(flags)}:`,
+        command: deleteCommand(cause.owner),
+      };
+    case 'mounted':
+      return {
+        reason:
+          `The ${show(cause.by)} would go on with the volume of the new claim. ${LOSES_DATA} To go back, stop the pod, ` +
+          `as by scaling its controller to 0, and when it is gone, ${repeatText(flags)}.`,
+        command: null,
+      };
     case 'taken':
       return {
         reason: `The ${cause.value} now belongs to ${show(cause.by)}. Create the object anew, or free that and repeat this undo:`,
@@ -138,4 +155,17 @@ function explain(cause: Cause, undo: PreparedUndo, flags: UndoFlags): Omit<LeftO
         }),
       };
   }
+}
+
+/** With `--until`, an undo leaves alone what the remedy has deleted. */
+function repeatText({ until }: UndoFlags): string {
+  return until === undefined ? 'repeat this undo' : 'undo these objects with --object, and without --until';
+}
+
+function deleteCommand(object: ObjectKey): string | null {
+  const name = nameObject(object);
+  if (name === null) return null;
+
+  const namespace = name.namespace === null ? [] : ['--namespace', name.namespace];
+  return lineOf(['kubectl', 'delete', name.kind, name.name, ...namespace]);
 }

@@ -27,6 +27,17 @@ export function findEffect({ resource }: ObjectKey, value: Buffer): Effect | nul
   return read === undefined ? null : readFrom(value, read);
 }
 
+export function findClaimNames({ resource }: ObjectKey, value: Buffer): readonly string[] {
+  if (resource !== 'pods') return [];
+
+  // JSON has a volume's source inline.
+  const read = (pod: Fields): string[] => [
+    ...pod.texts('spec:2.volumes:1.volumeSource:2.persistentVolumeClaim:10.claimName:1'),
+    ...pod.texts('spec:2.volumes:1.persistentVolumeClaim.claimName'),
+  ];
+  return readFrom(value, read) ?? [];
+}
+
 function endsJob(condition: Fields): boolean {
   return (
     condition.texts('status:2').includes('True') &&

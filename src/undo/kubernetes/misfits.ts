@@ -1,5 +1,6 @@
 import { type ControlledPods, findController, isEphemeralClaim, isPodOwner } from './controlled-pods.ts';
 import { ObjectIndex } from './object-index.ts';
+import { findOwners, mounts, seemsToOwn } from './pod-needs.ts';
 import type { StoredObject } from './stored-objects.ts';
 import { apiGroupOf, CLAIMS, DEFINITIONS, KEPT_BY, type Reference, ROUTINE, type Role } from './types.ts';
 
@@ -25,6 +26,10 @@ export type Cause =
       readonly undoFirst: string | null;
     }
   | { readonly kind: 'needed'; readonly role: Role | 'unread'; readonly by: string }
+  /** An object of the same name has pods that run. */
+  | { readonly kind: 'hasPods'; readonly owner: StoredObject }
+  /** A pod runs on a claim of the same name. */
+  | { readonly kind: 'mounted'; readonly by: string }
   | { readonly kind: 'taken'; readonly value: string; readonly by: string }
   | { readonly kind: 'encryptionKey'; readonly name: string }
   /** It is a pod that a controller makes, or was made for one. That is no failure (rule H12). */
@@ -66,6 +71,8 @@ function mayNeed({ resource, namespace }: StoredObject, other: StoredObject): bo
  */
 export function findMisfits(steps: readonly Step[], around: Surroundings, misfits: Map<Step, Cause>): void {
   const outlook = new Outlook(steps, around, misfits);
+  outlook.keepOwnersOfPods();
+
   for (let count = -1; count !== misfits.size; ) {
     count = misfits.size;
     outlook.unreadNeeds.clear();
@@ -88,6 +95,8 @@ class Outlook {
   readonly #now: ObjectIndex<StoredObject>;
   readonly #holders: ReadonlyMap<string, string>;
   readonly #removals: readonly Step[];
+  /** Those that have not finished. */
+  readonly #pods: readonly StoredObject[];
 
   constructor(steps: readonly Step[], around: Surroundings, misfits: Map<Step, Cause>) {
     const living = [...around.living.values()];
@@ -102,13 +111,54 @@ class Outlook {
       ),
     );
     this.#removals = steps.filter(({ wanted, found }) => found && !(wanted && around.isSame(wanted, found)));
+    this.#pods = living.filter(({ resource, effect }) => resource === 'pods' && effect === 'runs');
+  }
+
+  /**
+   * Leaves out the exchange of an object that has pods, and the removal of what it owns. Pruning the pods first would
+   * not help, because their controller makes new ones at once.
+   */
+  keepOwnersOfPods(): void {
+    const exchanged = this.#removals.flatMap(({ wanted, found }) => (wanted && found) ?? []);
+    if (exchanged.length === 0) return;
+
+    const keys = new Set(exchanged.map(({ key }) => key));
+    const findTopOwner = (object: StoredObject): StoredObject | undefined => {
+      if (object.isReadable) return findOwners(object, this.#now).findLast(({ key }) => keys.has(key));
+      const owners = exchanged.filter((owner) => seemsToOwn(owner, object));
+      return owners.sort((left, right) => left.name.length - right.name.length)[0];
+    };
+
+    const kept = new Set(this.#pods.map((pod) => findTopOwner(pod)?.key));
+    for (const step of this.#removals) {
+      if (step.found === null || this.#around.controlled.has(step.found)) continue;
+      const owner = findTopOwner(step.found) ?? step.found;
+      if (kept.has(owner.key)) this.#misfits.set(step, { kind: 'hasPods', owner });
+    }
   }
 
   whyNot({ wanted, found }: Step): Cause | null {
     if (wanted === null) return found !== null && this.#isKeptByOwner(found) ? CONTROLLED : null;
 
     const isAdopted = found !== null && this.#around.controlled.has(found);
-    return isAdopted || this.#isMadeAnew(wanted) ? CONTROLLED : this.#whyNotPut(wanted);
+    if (isAdopted || this.#isMadeAnew(wanted)) return CONTROLLED;
+
+    const isExchange = found !== null && !this.#around.isSame(wanted, found);
+    return (isExchange ? this.#whyMounted(found) : null) ?? this.#whyNotPut(wanted);
+  }
+
+  #whyMounted(claim: StoredObject): Cause | null {
+    const pod = this.#pods.find((each) => mounts(each, claim) && this.#after(each.key) !== null);
+    if (pod === undefined) return null;
+
+    // One remedy serves for the claim and for the owner of its pod.
+    const causes = this.#removals.flatMap((step) => this.#misfits.get(step) ?? []);
+    const owners = findOwners(pod, this.#now).map(({ key }) => key);
+    const ofOwner = causes.find(
+      (cause) =>
+        cause.kind === 'hasPods' && (owners.includes(cause.owner.key) || seemsToOwn(cause.owner, pod)),
+    );
+    return ofOwner ?? { kind: 'mounted', by: pod.key };
   }
 
   /** Whether a past object is a controlled pod, or the ephemeral claim of one that is gone. */

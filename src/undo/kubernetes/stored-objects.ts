@@ -3,7 +3,7 @@ import type { Entry } from '../history/entry.ts';
 import { type Selection, selectionOf } from '../history/selection.ts';
 import { presentKeys } from '../reading/present-keys.ts';
 import { possibleSetKeys } from './controlled-pods.ts';
-import { type Effect, findEffect } from './effects.ts';
+import { type Effect, findClaimNames, findEffect } from './effects.ts';
 import { type ObjectKey, objectKeyOf } from './keys.ts';
 import { ObjectIndex } from './object-index.ts';
 import { type KubeObject, objectOf } from './objects.ts';
@@ -11,6 +11,8 @@ import { ENDPOINTS, type Role, SERVICES } from './types.ts';
 
 export interface StoredObject extends KubeObject, Pick<Entry, 'createRevision' | 'modRevision' | 'lease'> {
   readonly effect: Effect | null;
+  /** The PVCs that a pod mounts. */
+  readonly claimNames: readonly string[];
 }
 
 /** Returns `null` unless the key has the form of an object's key. */
@@ -19,7 +21,8 @@ export function storedObjectOf(entry: Entry | null, etcdPrefixes: readonly strin
   if (entry === null || key === null) return null;
   const { createRevision, modRevision, lease } = entry;
   const effect = findEffect(key, entry.value);
-  return { ...objectOf(key, entry.value), createRevision, modRevision, lease, effect };
+  const claimNames = findClaimNames(key, entry.value);
+  return { ...objectOf(key, entry.value), createRevision, modRevision, lease, effect, claimNames };
 }
 
 /** Nothing refers to an Event, and most keys can be Events. */
