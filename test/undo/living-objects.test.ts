@@ -59,3 +59,17 @@ test('a new claim is reverted only once no pod runs on it', async () => {
   await cluster.undo(ALL, request);
   expect(cluster.valueAt(at(DATA))).toBe(object('old-data'));
 });
+
+test.for([
+  ['jobs/shop/import', { conditions: [{ type: 'Complete', status: 'True' }] }],
+  ['cronjobs/shop/bill', { lastScheduleTime: '2026-03-01T09:30:00Z' }],
+] as const)('reverting an edit of %s keeps the record of its work', async ([path, status]) => {
+  const cluster = await shopWith({ [path]: object('same', [], { spec: { edit: 'good' }, status: {} }) });
+  const to = cluster.change(below({ [path]: object('same', [], { spec: { edit: 'bad' }, status }) }));
+
+  const { plan } = await cluster.undo(ALL, { to, overwrite: true });
+  expect(JSON.parse(cluster.valueAt(at(path)) ?? '')).toMatchObject({ spec: { edit: 'good' }, status });
+  expect([...plan.remarks]).toEqual([]);
+
+  expect((await cluster.undo(ALL, { to, overwrite: true })).plan.count).toBe(0);
+});

@@ -41,7 +41,7 @@ export class Fields {
     const texts: string[] = [];
 
     for (const parent of parents) {
-      for (const node of parent.#nodesAt(path.slice(dot + 1))) {
+      for (const node of parent.nodesAt(path.slice(dot + 1))) {
         const text = String(node instanceof Uint8Array ? bufferOf(node) : node);
         if (text !== '') texts.push(text);
       }
@@ -87,13 +87,14 @@ export class Fields {
     const known = this.#children?.get(step);
     if (known !== undefined) return known;
 
-    const children = this.#nodesAt(step).map((node) => new Fields(node));
+    const children = this.nodesAt(step).map((node) => new Fields(node));
     this.#children ??= new Map();
     this.#children.set(step, children);
     return children;
   }
 
-  #nodesAt(step: string): readonly unknown[] {
+  /** The values of one field as they are stored. */
+  nodesAt(step: string): readonly unknown[] {
     const node = this.#node;
     if (node instanceof Uint8Array) return this.#decode(node).get(numberOf(step)) ?? [];
     if (typeof node !== 'object' || node === null) return [];

@@ -71,6 +71,23 @@ export function disownedClaim(object: KubeObject, value: Buffer): Buffer | null 
   return edits.length === 0 ? null : editValue(value, edits);
 }
 
+/**
+ * Gives the past value of a Job or CronJob the status that it has now. That is its controller's only record of the work
+ * that is done, which would otherwise be done again. Returns `null` for any other value.
+ * @param object what `present` holds. It must be readable.
+ */
+export function withPresentStatus(object: KubeObject, past: Buffer, present: Buffer): Buffer | null {
+  if (object.resource !== 'jobs' && object.resource !== 'cronjobs') return null;
+  if (isProtobuf(past) !== isProtobuf(present)) return null;
+
+  const status = Fields.ofValue(present).nodesAt('status:3');
+  return editValue(past, [{ path: 'status:3', isList: false, change: () => status }]);
+}
+
+function isProtobuf(value: Buffer): boolean {
+  return value.toString('latin1', 0, PROTOBUF.length) === PROTOBUF;
+}
+
 function retentionEdits(object: KubeObject): Edit[] {
   return retentionOwners(object).map(({ mark }) =>
     filter('metadata:1.ownerReferences:13', (owner) => new Fields(owner).texts('uid:4')[0] !== mark),
@@ -78,8 +95,8 @@ function retentionEdits(object: KubeObject): Edit[] {
 }
 
 function editValue(value: Buffer, edits: readonly Edit[]): Buffer | null {
-  const header = Buffer.from(PROTOBUF);
-  if (value.subarray(0, header.length).equals(header)) {
+  if (isProtobuf(value)) {
+    const header = Buffer.from(PROTOBUF);
     const stored = value.subarray(header.length);
     let edited: Uint8Array = stored;
     for (const edit of edits) edited = editMessage(edited, ['raw:2', ...edit.path.split('.')], edit);

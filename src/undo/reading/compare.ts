@@ -1,11 +1,11 @@
 import type { UndoClient } from '../../etcd/undo-port.ts';
-import { type Entry, type Pair, pairsOf } from '../history/entry.ts';
+import { changeOf, type Entry, type Pair, pairsOf } from '../history/entry.ts';
 import { namedBy } from '../history/selection.ts';
 import { countKey, type KeyCount } from '../key-counts.ts';
 import type { Step } from '../kubernetes/misfits.ts';
 import { hasOwner, isMarked } from '../kubernetes/objects.ts';
 import { type Reach, type StoredObject, storedObjectOf } from '../kubernetes/stored-objects.ts';
-import { disownedClaim } from '../kubernetes/unmarked-value.ts';
+import { disownedClaim, withPresentStatus } from '../kubernetes/unmarked-value.ts';
 import type { PlannedWrites } from '../planned-writes.ts';
 import type { Selected } from '../select.ts';
 import { type Choices, isWrite, type Treatment, treatmentOf } from '../treatment.ts';
@@ -81,12 +81,12 @@ export async function compare({
     const pair = { key, before: hasEnded ? { ...before, lease: 0n } : before, after };
 
     let treatment = treatmentOf(pair, choices, etcdPrefixes);
-    if (treatment === 'same') {
-      countKey(comparison.treatments, treatment, key);
+    const difference = treatment === 'same' ? null : readDifference(pair, etcdPrefixes);
+    if (difference === null || changeOf(difference) === null) {
+      countKey(comparison.treatments, 'same', key);
       continue;
     }
 
-    const difference = readDifference(pair, etcdPrefixes);
     if (isWrite(treatment)) {
       if (followsItsOwner(difference, selected.reach) && !isNamed(key)) treatment = 'controlled';
       else if (whyOnlyMissing !== null && after !== null) treatment = 'notArchived';
@@ -123,11 +123,13 @@ function readDifference({ key, before, after }: Pair, etcdPrefixes: readonly str
   const isObject = (then?.encryptionKey ?? found?.encryptionKey ?? null) !== null;
   if (!isObject) return { key, before, after, wanted: null, found: null };
 
-  const value = before && then && disownedClaim(then, before.value);
+  const goesOn = after !== null && found?.isReadable && found.uid === then?.uid && !found.isTerminating;
+  const withStatus = before && goesOn ? withPresentStatus(found, before.value, after.value) : null;
+  const value = withStatus ?? (before && then && disownedClaim(then, before.value));
   if (before === null || value === null) return { key, before, after, wanted: then, found };
 
-  const disowned: Entry = { ...before, value };
-  return { key, before: disowned, after, wanted: storedObjectOf(disowned, etcdPrefixes), found };
+  const adjusted: Entry = { ...before, value };
+  return { key, before: adjusted, after, wanted: storedObjectOf(adjusted, etcdPrefixes), found };
 }
 
 /**
