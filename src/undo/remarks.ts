@@ -2,7 +2,7 @@ import { countKey, type KeyCount } from './key-counts.ts';
 import { keeperOf, type Step } from './kubernetes/misfits.ts';
 import { ObjectIndex } from './kubernetes/object-index.ts';
 import type { StoredObject } from './kubernetes/stored-objects.ts';
-import { CLAIMS, NODES, VOLUMES } from './kubernetes/types.ts';
+import { CLAIMS, NODES, STATEFUL_SETS, VOLUMES } from './kubernetes/types.ts';
 
 /** What the operator should know about a key that is written. */
 export type Remark =
@@ -16,6 +16,8 @@ export type Remark =
   | 'nodePort'
   | 'loadBalancer'
   | 'node'
+  /** A StatefulSet that gets another template. It waits for ever for a pod that the present one has broken. */
+  | 'keepsBrokenPod'
   /** A Job or a pod that had not finished. */
   | 'runsAgain'
   /** A CronJob, which makes up for a run that it has missed. */
@@ -41,6 +43,7 @@ export function findRemarks(
     if (wanted.holds.some((value) => value.startsWith('node port') && !found?.holds.includes(value)))
       note('nodePort');
     if (wanted.resource === NODES) note('node');
+    if (found !== null && mayChangeTemplate(wanted, found)) note('keepsBrokenPod');
 
     const goesOn =
       found !== null && found.uid === wanted.uid && found.effect === wanted.effect && !found.isTerminating;
@@ -49,6 +52,12 @@ export function findRemarks(
     else note(wanted.resource === 'cronjobs' ? 'catchesUp' : 'runsAgain');
   }
   return remarks;
+}
+
+function mayChangeTemplate(wanted: StoredObject, found: StoredObject): boolean {
+  return (
+    wanted.resource === STATEFUL_SETS && (!wanted.isReadable || wanted.templateSum !== found.templateSum)
+  );
 }
 
 /** Only a volume that still exists with the policy `Retain` is known to have kept its data. */

@@ -73,3 +73,15 @@ test.for([
 
   expect((await cluster.undo(ALL, { to, overwrite: true })).plan.count).toBe(0);
 });
+
+test.for([
+  [{ replicas: 1, template: { image: 'bad' } }, true],
+  [{ replicas: 0, template: { image: 'good' } }, false],
+] as const)('reverting a StatefulSet from %j warns of a broken pod: %s', async ([spec, isWarned]) => {
+  const good = { replicas: 1, template: { image: 'good' } };
+  const cluster = await shopWith({ [SET]: object('db', [], { spec: good }) });
+  const to = cluster.change(below({ [SET]: object('db', [], { spec }) }));
+
+  const { plan } = await cluster.undo(ALL, { to, overwrite: true });
+  expect(plan.remarks.has('keepsBrokenPod')).toBe(isWarned);
+});

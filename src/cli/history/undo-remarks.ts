@@ -23,6 +23,9 @@ const REMARKS: Readonly<Record<Remark, (count: number) => string>> = {
   loadBalancer: () => 'A load balancer that was removed is made anew, perhaps with another address:',
   node: () =>
     'These nodes get their old status. If a machine is off, Kubernetes may send pods to it until it has noticed that:',
+  keepsBrokenPod: () =>
+    'A StatefulSet does not replace a pod that is not ready. Afterwards, DELETE each such pod of these with ' +
+    'kubectl delete pod, or it stays broken:',
   runsAgain: () => 'These are not known to have finished, and will RUN AGAIN:',
   catchesUp: () => 'These may RUN at once, to make up for a run that they have missed:',
 };

@@ -1,7 +1,7 @@
 import type { Fields } from './fields.ts';
 import type { ObjectKey } from './keys.ts';
 import { readFrom } from './objects.ts';
-import { SERVICES } from './types.ts';
+import { SERVICES, STATEFUL_SETS } from './types.ts';
 
 /** What an object sets off outside etcd when it comes back. */
 export type Effect = 'runs' | 'loadBalancer';
@@ -36,6 +36,11 @@ export function findClaimNames({ resource }: ObjectKey, value: Buffer): readonly
     ...pod.texts('spec:2.volumes:1.persistentVolumeClaim.claimName'),
   ];
   return readFrom(value, read) ?? [];
+}
+
+export function findTemplateSum({ resource }: ObjectKey, value: Buffer): number | null {
+  if (resource !== STATEFUL_SETS) return null;
+  return readFrom(value, (set) => set.each('spec:2.template:3')[0]?.checksum(0) ?? null);
 }
 
 function endsJob(condition: Fields): boolean {

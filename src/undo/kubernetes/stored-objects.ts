@@ -3,7 +3,7 @@ import type { Entry } from '../history/entry.ts';
 import { type Selection, selectionOf } from '../history/selection.ts';
 import { presentKeys } from '../reading/present-keys.ts';
 import { possibleSetKeys } from './controlled-pods.ts';
-import { type Effect, findClaimNames, findEffect } from './effects.ts';
+import { type Effect, findClaimNames, findEffect, findTemplateSum } from './effects.ts';
 import { type ObjectKey, objectKeyOf } from './keys.ts';
 import { ObjectIndex } from './object-index.ts';
 import { type KubeObject, objectOf } from './objects.ts';
@@ -13,6 +13,8 @@ export interface StoredObject extends KubeObject, Pick<Entry, 'createRevision' |
   readonly effect: Effect | null;
   /** The PVCs that a pod mounts. */
   readonly claimNames: readonly string[];
+  /** A checksum of a StatefulSet's template for pods. */
+  readonly templateSum: number | null;
 }
 
 /** Returns `null` unless the key has the form of an object's key. */
@@ -22,7 +24,16 @@ export function storedObjectOf(entry: Entry | null, etcdPrefixes: readonly strin
   const { createRevision, modRevision, lease } = entry;
   const effect = findEffect(key, entry.value);
   const claimNames = findClaimNames(key, entry.value);
-  return { ...objectOf(key, entry.value), createRevision, modRevision, lease, effect, claimNames };
+  const templateSum = findTemplateSum(key, entry.value);
+  return {
+    ...objectOf(key, entry.value),
+    createRevision,
+    modRevision,
+    lease,
+    effect,
+    claimNames,
+    templateSum,
+  };
 }
 
 /** Nothing refers to an Event, and most keys can be Events. */
