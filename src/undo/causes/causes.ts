@@ -167,7 +167,7 @@ export class CauseFinder {
   #explain(removal: Removal, now: Moment): Deleted {
     const { keys, count, objects, leased } = removal;
     const object = keys.object && (objects[0] ?? this.owners.recall(keys.object));
-    const lastWrite = object && this.#hiddenMarks.take(object, now);
+    const lastWrite = object && this.#hiddenMarks.take(object, now, !this.owners.isMadeAnew(object));
     const start = this.#findStart(removal, object, lastWrite, now);
 
     // A volume that went with its claim has been erased.

@@ -10,8 +10,9 @@ import type { Birth } from './lifetimes.ts';
 export const JUST_BEFORE_MS = 60_000;
 /** Twice the time for which `helm uninstall` waits by default. */
 const HELM_MS = 600_000;
+const EARLIER_MAX = 20;
 
-/** The last write of a deleted object that cannot be read. */
+/** The last write of a deleted object that cannot be read, or the first of a pod's last writes. */
 export interface LastWrite extends Moment {
   /** `certain` if such an object always has a finalizer, so that a mark precedes its deletion. */
   readonly isMark: 'certain' | 'likely' | 'unlikely';
@@ -21,6 +22,8 @@ interface Write extends Moment {
   readonly key: string;
   /** Whether it is the first change of a key that no undo has put back. */
   readonly isFirst: boolean;
+  /** A pod's writes shortly before this one. Its kubelet goes on writing after the mark. */
+  readonly earlier: readonly Moment[];
 }
 
 export class HiddenMarks {
@@ -29,22 +32,32 @@ export class HiddenMarks {
 
   noteChanged(object: ObjectKey, birth: Birth | null, version: bigint, { revision, atMs }: Moment): void {
     const isFirst = version === 2n && birth?.isRepeated === false;
-    this.#writes.set(entryName(object), { key: object.key, revision, atMs, isFirst });
+    const last = object.resource === 'pods' ? this.#writes.get(object.key) : undefined;
+    const earlier = last === undefined ? [] : writesJustBefore(last, atMs).slice(-EARLIER_MAX);
+    this.#writes.set(entryName(object), { key: object.key, revision, atMs, isFirst, earlier });
   }
 
-  /** Returns the last write of an object that has just been deleted, if the log has shown it. */
-  take(object: ObjectKey, now: Moment): LastWrite | null {
+  /**
+   * Returns the write that may be the mark of an object that has just been deleted, if the log has shown it.
+   * @param comesBack false if no undo needs the value before the mark
+   */
+  take(object: ObjectKey, now: Moment, comesBack: boolean): LastWrite | null {
     const name = entryName(object);
     const write = this.#writes.get(name);
     if (write?.key !== object.key) return null;
 
     this.#writes.delete(name);
-    return { revision: write.revision, atMs: write.atMs, isMark: judge(object, write, now) };
+    const [{ revision, atMs } = write] = comesBack ? writesJustBefore(write, now.atMs) : [];
+    return { revision, atMs, isMark: judge(object, write, now) };
   }
 
   clear(): void {
     this.#writes.clear();
   }
+}
+
+function writesJustBefore({ earlier, revision, atMs }: Write, nowMs: number): Moment[] {
+  return [...earlier, { revision, atMs }].filter((write) => nowMs - write.atMs <= JUST_BEFORE_MS);
 }
 
 function entryName(object: ObjectKey): string {
