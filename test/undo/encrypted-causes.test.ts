@@ -13,3 +13,15 @@ test('the deletion of an encrypted pod begins with its mark, and not with its ku
   ]);
   expect(listed.map(({ before }) => before)).toEqual([2n]);
 });
+
+test('an encrypted claim is one deletion with its StatefulSet, whenever that was last written', async () => {
+  const set = 'statefulsets/shop/db';
+  const claim = 'persistentvolumeclaims/shop/data-db-0';
+  const { listed } = await summarise([
+    put(0, set, encrypted('status')),
+    gone(29, set),
+    put(29, claim, encrypted('marked')),
+    gone(32, claim),
+  ]);
+  expect(listed).toMatchObject([{ before: 1n, keys: 2 }]);
+});

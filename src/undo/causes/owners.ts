@@ -5,11 +5,19 @@ import {
   isPodController,
   isPodOwner,
   NameStems,
+  possibleSetKeys,
   retentionOwners,
 } from '../kubernetes/controlled-pods.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
 import { hasOwner, type KubeObject, objectOf } from '../kubernetes/objects.ts';
-import { API_SERVICES, apiGroupOf, DEFINITIONS, type Reference, ROUTINE } from '../kubernetes/types.ts';
+import {
+  API_SERVICES,
+  apiGroupOf,
+  DEFINITIONS,
+  type Reference,
+  ROUTINE,
+  STATEFUL_SETS,
+} from '../kubernetes/types.ts';
 import { CASCADE_MS } from './marks.ts';
 
 const NO_VALUE = Buffer.of();
@@ -27,8 +35,9 @@ export class Owners {
     if (object.resource === 'pods') this.#arePodsEncrypted = !object.isReadable;
     if (isPodController(object)) this.#controllers.add(object);
 
-    const dependsOnMore = object.references.some(({ role }) => role === 'owner' || role === 'claim');
-    if (dependsOnMore) this.#references.set(object.key, object.references);
+    const references = object.isReadable ? object.references : [...object.references, ...guessSets(object)];
+    const dependsOnMore = references.some(({ role }) => role === 'owner' || role === 'claim');
+    if (dependsOnMore) this.#references.set(object.key, references);
     else this.#references.delete(object.key);
   }
 
@@ -68,4 +77,15 @@ export class Owners {
         return ROUTINE.has(object.resource);
     }
   }
+}
+
+/** A StatefulSet may own the encrypted claims that are named after it. */
+function guessSets(claim: ObjectKey): Reference[] {
+  return possibleSetKeys(claim).map((key) => ({
+    role: 'owner',
+    resource: STATEFUL_SETS,
+    namespace: claim.namespace,
+    name: key.slice(key.lastIndexOf('/') + 1),
+    mark: null,
+  }));
 }
