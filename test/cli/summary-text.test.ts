@@ -146,6 +146,19 @@ describe('edits', () => {
     ]);
   });
 
+  test.for([
+    ['generation', (step: number) => ({ generation: step })],
+    ['times', (step: number) => ({ managedFields: [{ manager: 'kubectl', time: timeAt(step) }] })],
+  ] as const)('an undo shows in the %s, and no command takes it back', async ([, metadataAt]) => {
+    const version = (step: number): string => object('web', [], { spec: { step } }, metadataAt(step));
+    const steps = [put(900, WEB, version(2)), put(910, WEB, version(3)), put(920, WEB, version(2))];
+
+    expect(await proposed(steps)).toEqual(['--object deployment/shop/web --to 1 --overwrite']);
+    expect(await textOf(steps)).toMatch(
+      /revision 4 \(back to an earlier value\)\n\n.*revision 3 \(undone already\)/,
+    );
+  });
+
   test('an edit is found although the log does not have the value before it', async () => {
     expect(await proposed([put(900, WEB, web(0, 2, [0, 100]))])).toHaveLength(1);
   });

@@ -47,8 +47,8 @@ export class SummaryCommands {
   }
 
   /** It has no `--until`, because a status update after the edit would keep it from the object. */
-  forEdit({ object, change, revision }: Edit): string | null {
-    if (change === 'created') return null;
+  forEdit({ object, change, revision, reversal }: Edit): string | null {
+    if (change === 'created' || reversal !== null) return null;
     return this.#command(scopeOfEdit(object), object.etcdPrefix, { to: revision - 1n, overwrite: true });
   }
 

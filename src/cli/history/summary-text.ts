@@ -22,6 +22,7 @@ const OUTCOMES: Readonly<Record<NonNullable<Accident['outcome']>, string>> = {
   recreated: 'created again',
   unknown: 'undone already, or created again',
 };
+const REVERSALS = { undone: OUTCOMES.undone, undo: 'back to an earlier value' };
 const NAMES_IN_HEADING = 2;
 const NAMES_PER_KIND = 30;
 
@@ -50,8 +51,11 @@ export function conclusionLines(
 
   if (changes.length > 0)
     lines.push('', 'The latest edits. A command also reverts the later edits of its object:');
-  for (const edit of changes)
-    lines.push('', `  ${editText(edit)}`, `  ${printable(commands.forEdit(edit) ?? '')}`);
+  for (const edit of changes) {
+    const command = commands.forEdit(edit);
+    lines.push('', `  ${editText(edit)}`);
+    if (command !== null) lines.push(`  ${printable(command)}`);
+  }
 
   if (creations.length > 0)
     lines.push('', 'The latest creations:', '', ...creations.map((edit) => `  ${editText(edit)}`));
@@ -66,8 +70,9 @@ function isWorthUndoing(
   return returning > 0 && outcome !== 'undone' && !wasDrained && !(isRoutine && hasSuspect);
 }
 
-function editText({ object, atMs, revision }: Edit): string {
-  return `${printable(objectText(object))} at ${timeText(atMs)}, revision ${revision}`;
+function editText({ object, atMs, revision, reversal }: Edit): string {
+  const label = reversal === null ? '' : ` (${REVERSALS[reversal]})`;
+  return `${printable(objectText(object))} at ${timeText(atMs)}, revision ${revision}${label}`;
 }
 
 function accidentLines(

@@ -16,6 +16,8 @@ export interface Authorship {
   /** The latest time in the `managedFields`, and in those of `bySystem`. */
   readonly writtenMs: number;
   readonly systemWrittenMs: number;
+  /** `0` for a kind that has none. */
+  readonly generation: number;
 }
 
 const SYSTEM_MANAGER =
@@ -30,7 +32,8 @@ export function readAuthorship(object: ObjectKey, stored: Fields): Authorship {
   for (const annotation of stored.each('metadata:1.annotations:12'))
     if (!annotation.texts('key:1').includes(REVISION)) content = annotation.checksum(content, [REVISION]);
 
-  const found = { content, byClients: 0, bySystem: 0, writtenMs: 0, systemWrittenMs: 0 };
+  const generation = Number(stored.texts('metadata:1.generation:7')[0] ?? 0);
+  const found = { content, byClients: 0, bySystem: 0, writtenMs: 0, systemWrittenMs: 0, generation };
   for (const entry of stored.each('metadata:1.managedFields:17')) {
     const timeMs = entry.timeMs('time:4') ?? 0;
     found.writtenMs = Math.max(found.writtenMs, timeMs);
@@ -44,4 +47,11 @@ export function readAuthorship(object: ObjectKey, stored: Fields): Authorship {
     } else found.byClients = entry.checksum(found.byClients);
   }
   return found;
+}
+
+/** kube-apiserver moves an object's generation and times forward. An undo takes them back. */
+export function isOlder(value: Authorship, other: Authorship): boolean {
+  return value.generation === other.generation
+    ? value.writtenMs < other.writtenMs
+    : value.generation < other.generation;
 }

@@ -1,6 +1,6 @@
 import type { KeyChange, Moment } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
-import { type Authorship, readAuthorship } from '../kubernetes/authorship.ts';
+import { type Authorship, isOlder, readAuthorship } from '../kubernetes/authorship.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
 import { findKind, hasStatus } from '../kubernetes/kinds.ts';
 import { hasOwner, isMarked, type KubeObject, readFrom } from '../kubernetes/objects.ts';
@@ -10,6 +10,10 @@ import { helmReleaseOf, NODES, ROUTINE } from '../kubernetes/types.ts';
 export interface Edit extends Moment {
   readonly object: ObjectKey;
   readonly change: 'changed' | 'created';
+  /** What the write has left, or `null` if that cannot be read. */
+  readonly authorship: Authorship | null;
+  /** Set for an edit that was reverted, and for the write that did so. */
+  readonly reversal: 'undone' | 'undo' | null;
 }
 
 /** One object, from its creation or its first write in the log to its deletion. */
@@ -48,11 +52,14 @@ export class EditList {
     this.#lives.set(object.key, life);
 
     if (change === 'created') {
-      if (isListed && !isMadeBySystem(object, authorship)) this.#add(life, object, change, now);
+      if (isListed && !isMadeBySystem(object, authorship))
+        this.#add(life, { object, change, reversal: null }, now);
     } else if (isEdit(object, earlier, authorship, now)) {
       life.streak = now.atMs - life.editedMs <= STEADY.pauseMs ? life.streak + 1 : 1;
       life.editedMs = now.atMs;
-      if (isListed) this.#add(life, object, 'changed', now);
+      const isUndo = earlier !== null && authorship !== null && isOlder(authorship, earlier);
+      if (isUndo) life.edits = life.edits.map((edit) => markIfUndone(edit, authorship));
+      if (isListed) this.#add(life, { object, change: 'changed', reversal: isUndo ? 'undo' : null }, now);
     }
   }
 
@@ -81,14 +88,15 @@ export class EditList {
     return [...latest('changed'), ...latest('created')];
   }
 
-  #add(life: Life, object: ObjectKey, change: Edit['change'], { revision, atMs }: Moment): void {
+  #add(life: Life, write: Pick<Edit, 'object' | 'change' | 'reversal'>, { revision, atMs }: Moment): void {
     this.#edited.delete(life);
     if (life.streak > STEADY.edits) {
       life.edits = [];
       return;
     }
 
-    life.edits = [...life.edits.slice(1 - STEADY.edits), { object, change, revision, atMs }];
+    const edit = { ...write, authorship: life.authorship, revision, atMs };
+    life.edits = [...life.edits.slice(1 - STEADY.edits), edit];
     this.#edited.add(life);
     if (this.#edited.size <= 2 * KEPT_MAX) return;
 
@@ -97,6 +105,12 @@ export class EditList {
     for (const lives of byChange.values())
       for (const old of lives.slice(0, -KEPT_MAX / 2)) this.#edited.delete(old);
   }
+}
+
+function markIfUndone(edit: Edit, restored: Authorship): Edit {
+  const isUndone =
+    edit.change === 'changed' && edit.authorship !== null && isOlder(restored, edit.authorship);
+  return isUndone ? { ...edit, reversal: 'undone' } : edit;
 }
 
 /** Kubernetes binds a pod without a trace in its `managedFields`, and hardly anything else in a pod can be changed. */
