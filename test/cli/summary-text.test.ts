@@ -118,6 +118,17 @@ test('a deletion is not marked while one of its keys is missing', async () => {
   expect(await textOf(steps)).toContain('2 keys: /app/\n');
 });
 
+test('a claim that goes with the pod of a StatefulSet is named', async () => {
+  const claim = 'persistentvolumeclaims/shop/data-db-0';
+  const text = await textOf([
+    put(0, 'pods/shop/db-0', terminating('db-0', ['apps/v1 StatefulSet/db'])),
+    gone(2, 'pods/shop/db-0'),
+    put(2, claim, terminating('data', ['Pod/db-0'])),
+    gone(3, claim),
+  ]);
+  expect(text).toContain('2 keys: pod shop/db-0, persistentvolumeclaim shop/data-db-0 (routine)');
+});
+
 describe('edits', () => {
   const WEB = 'deployments/shop/web';
   const timeAt = (second: number): string => new Date(1000 * second).toISOString();

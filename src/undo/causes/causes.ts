@@ -1,5 +1,6 @@
 import type { KeyChange, Moment, RevisionChanges } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
+import { retentionOwners } from '../kubernetes/controlled-pods.ts';
 import { isMarked, type KubeObject, objectOf } from '../kubernetes/objects.ts';
 import { isContainer, VOLUMES } from '../kubernetes/types.ts';
 import { HiddenMarks, JUST_BEFORE_MS, type LastWrite } from './hidden-marks.ts';
@@ -19,6 +20,8 @@ export interface Deleted {
   readonly awaited: readonly string[];
   /** Set if the key cannot be read, and its last write may have been either a mark or an edit. */
   readonly doubt: LastWrite | null;
+  /** Set if the key is a claim that a StatefulSet's retention policy has deleted. */
+  readonly claim: KubeObject | null;
   /** The keys with a lease and a known age. Locks may be among them. */
   readonly leased: readonly { readonly key: Buffer; readonly lifetime: Lifetime }[];
 }
@@ -187,7 +190,8 @@ export class CauseFinder {
       lastWrite !== null &&
       lastWrite.revision <= start.revision &&
       start.atMs - lastWrite.atMs <= JUST_BEFORE_MS;
-    return { keys, count, start, returning, awaited, doubt: isInDoubt ? lastWrite : null, leased };
+    const claim = object !== null && retentionOwners(object).length > 0 ? object : null;
+    return { keys, count, start, returning, awaited, doubt: isInDoubt ? lastWrite : null, claim, leased };
   }
 
   /** @param object set if the revision has deleted just one Kubernetes object */

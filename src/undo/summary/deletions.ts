@@ -91,7 +91,7 @@ export class DeletionList {
     this.#runOf(start);
   }
 
-  noteDeleted({ start, count, returning, awaited }: Deleted, now: Moment): void {
+  noteDeleted({ start, count, returning, awaited, claim }: Deleted, now: Moment): void {
     const run = this.#runOf(start);
     run.keys += count;
     run.returning += returning;
@@ -101,6 +101,11 @@ export class DeletionList {
     if (!isRoutine(run)) {
       run.comeback.missing += awaited.length;
       for (const key of awaited) this.#missing.set(key, run);
+    } else if (claim !== null) {
+      // Data must be named, even if it has gone with a pod.
+      addRoots(run, [
+        { revision: now.revision, atMs: now.atMs, object: claim, isNameable: true, isFollower: false },
+      ]);
     }
 
     this.#kept.add(run);
