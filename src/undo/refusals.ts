@@ -61,7 +61,7 @@ export async function checkPastObjects(
     'no-object',
     `there was no ${unknown.map(nameText).join(' and no ')} at revision ${revision}`,
     {
-      hint: sentences`Check the kind and the namespace. To find what was deleted, and when, run ${command('backup log --summary')}.`,
+      hint: sentences`Check the kind and the namespace. A custom kind needs its full name, not a short one, and a namespace only if its objects have one. To find what was deleted, and when, run ${command('backup log --summary')}.`,
     },
   );
 }

@@ -70,6 +70,9 @@ test('an undo of objects that did not exist is refused', async () => {
   const cluster = await shopWith(SHOP);
   const undo = cluster.undo('', { scope: objectScope('deploymnet/shop/web'), to: cluster.delete('web') });
   await expect(undo).rejects.toThrow('there was no deploymnet shop/web at revision');
+  await expect(undo).rejects.toMatchObject({
+    hint: expect.toSatisfy((hint) => JSON.stringify(hint).includes('not a short one')) as unknown,
+  });
 });
 
 test('reverting an object leaves what it owns to the controller', async () => {
