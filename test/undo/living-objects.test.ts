@@ -34,6 +34,7 @@ test.for([
   ['Deployment with another template', web('old', '1'), web('new', '2'), 'deployments/shop/web'],
   ['Deployment, encrypted,', hidden(web('old', '1')), hidden(web('new', '1')), 'deployments/shop/web'],
   ['StatefulSet', database('old'), database('new'), SET],
+  ['StatefulSet with its first claim', { [SET]: object('old') } as Changes, database('new'), SET],
   ['StatefulSet, encrypted,', hidden(database('old')), hidden(database('new')), SET],
 ] as const)('a new %s is reverted only once its pods are gone', async ([, old, recreated, owner]) => {
   const cluster = await shopWith(old);

@@ -138,7 +138,7 @@ class Outlook {
   }
 
   whyNot({ wanted, found }: Step): Cause | null {
-    if (wanted === null) return found !== null && this.#isKeptByOwner(found) ? CONTROLLED : null;
+    if (wanted === null) return found && this.#whyNotPruned(found);
 
     const isAdopted = found !== null && this.#around.controlled.has(found);
     if (isAdopted || this.#isMadeAnew(wanted)) return CONTROLLED;
@@ -147,7 +147,17 @@ class Outlook {
     return (isExchange ? this.#whyMounted(found) : null) ?? this.#whyNotPut(wanted);
   }
 
+  #whyNotPruned(object: StoredObject): Cause | null {
+    if (this.#isKeptByOwner(object)) return CONTROLLED;
+
+    // The pods of an owner that is left out need their claims.
+    const cause = this.#whyMounted(object);
+    return cause?.kind === 'hasPods' ? cause : null;
+  }
+
   #whyMounted(claim: StoredObject): Cause | null {
+    if (claim.resource !== CLAIMS) return null;
+
     const pod = this.#pods.find((each) => mounts(each, claim) && this.#after(each.key) !== null);
     if (pod === undefined) return null;
 

@@ -1,7 +1,7 @@
 import { isPodController } from './controlled-pods.ts';
 import type { ObjectIndex } from './object-index.ts';
 import type { StoredObject } from './stored-objects.ts';
-import { CLAIMS, isContainer, NODES } from './types.ts';
+import { isContainer, NODES } from './types.ts';
 
 /*
  * Kubernetes notices that an object is deleted, but not that it is exchanged for another one of the same name. A pod
@@ -29,7 +29,7 @@ export function seemsToOwn(owner: StoredObject, object: StoredObject): boolean {
 }
 
 export function mounts(pod: StoredObject, claim: StoredObject): boolean {
-  if (claim.resource !== CLAIMS || !isBeside(pod, claim)) return false;
+  if (!isBeside(pod, claim)) return false;
   return pod.isReadable ? pod.claimNames.includes(claim.name) : claim.name.endsWith(`-${pod.name}`);
 }
 
