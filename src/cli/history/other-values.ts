@@ -19,7 +19,7 @@ const REASONS: Readonly<Record<OtherValue['why'], string>> = {
     'a GUESS. They cannot be read and are left alone, but were written during the deletion. If one is marked for ' +
     'deletion, or is a Helm release that says "uninstalled"',
   guessedMark:
-    'a GUESS. They cannot be read, and their last write is taken for the mark for deletion, so they get the value ' +
+    'a GUESS. They cannot be read, and a recent write is taken for the mark for deletion, so they get the value ' +
     'before it. If it was an edit',
   guessedEdit:
     'a GUESS. They cannot be read, and their last write is taken for an edit, so they come back with it. If one is ' +
