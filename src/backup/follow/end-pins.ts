@@ -7,6 +7,7 @@ import { findBounds } from '../log/log-search.ts';
 import { changeRetention, isPinOf, type Pin, readRetention, withoutPins } from '../log/stored-retention.ts';
 import { findAncestry } from '../restore/ancestry.ts';
 import { lastRestorable } from '../restore/restore-plan.ts';
+import type { RestoreTarget } from '../restore/restore-target.ts';
 import type { WorkDirectory } from '../restore/work-directory.ts';
 import { synthesizeFull } from '../upkeep/synthesis.ts';
 import { endPinName, selectEndPins } from './follower-names.ts';
@@ -93,9 +94,14 @@ async function buildLastFull(
   const newest = ancestry.fulls.at(-1);
   const last = await lastRestorable(archive, ancestry, signal);
   if (newest === undefined || last === undefined) return undefined;
-  if (revisionOf(newest) === last.to) return newest;
 
-  const target = { kind: 'revision', revision: last.to } as const;
+  // A spool that arrives after the log was pruned continues a backup that is marked as having none.
+  const run = ancestry.runs.at(-1);
+  const isContinued =
+    newest.isThinned === true && run !== undefined && run.after <= last.to && last.to < run.last;
+  if (revisionOf(newest) === last.to && !isContinued) return newest;
+
+  const target: RestoreTarget = isContinued ? { kind: 'head' } : { kind: 'revision', revision: last.to };
   const { full } = await withScratch(newest.document.sizeBytes, (work) =>
     synthesizeFull({ archive, epoch, target, work, clock, signal }),
   );

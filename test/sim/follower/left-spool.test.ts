@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { pushOutBackups } from './follower-faults.ts';
 import type { FollowerProcess } from './follower-process.ts';
 import { FollowerWorld } from './follower-world.ts';
 
@@ -116,20 +117,24 @@ test('a spool of another history is set aside, also if the log has passed it lon
   await checks.assertAtEnd(archive, etcd.current);
 });
 
-test('a standby adds its spool to the epoch that another follower has ended, and to its pin', async () => {
-  const { world, writer, spooled } = await crashWithSpool();
-  const { archive, etcd, checks } = world;
-  checks.expectPin(etcd.current, spooled);
-  checks.replacements += 1;
+test.for(['kept', 'pruned'])(
+  'a standby adds its spool to the pin of an ended epoch, whose log is %s',
+  async (log) => {
+    const { world, writer, spooled } = await crashWithSpool();
+    const { archive, etcd, checks } = world;
+    checks.expectPin(etcd.current, spooled);
+    checks.replacements += 1;
 
-  archive.fillUp(false);
-  etcd.serve(etcd.createEmpty());
-  world.followers[1]?.start();
-  const other = await world.awaitWriter();
+    archive.fillUp(false);
+    etcd.serve(etcd.createEmpty());
+    world.followers[1]?.start();
+    const other = await world.awaitWriter();
+    if (log === 'pruned') await pushOutBackups(world);
 
-  writer.start();
-  await world.run(30_000);
-  expect(world.writers).toEqual([other]);
-  expect(writer.isHealthy).toBe(true);
-  await checks.assertAtEnd(archive, etcd.current);
-});
+    writer.start();
+    await world.run(30_000);
+    expect(world.writers).toEqual([other]);
+    expect(writer.isHealthy).toBe(true);
+    await checks.assertAtEnd(archive, etcd.current);
+  },
+);
