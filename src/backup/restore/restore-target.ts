@@ -2,7 +2,7 @@ import { formatAge, parseDurationMs } from '../../base/duration.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import { isFullName } from '../format/object-keys.ts';
 import { RestoreError } from './restore-error.ts';
-import { findLocalOffset, readWrittenTime } from './written-time.ts';
+import { findLocalOffset, listOffsets, readWrittenTime, type WrittenTime } from './written-time.ts';
 
 export type RestoreTarget = MomentTarget | BackupTarget;
 export type MomentTarget =
@@ -54,9 +54,7 @@ export function parseTarget(text: string): RestoreTarget {
   const time = readWrittenTime(text);
   if (time?.offset === null) {
     const problem = time.zone === undefined ? 'has no time zone' : 'has an unknown or ambiguous time zone';
-    throw new RestoreError('bad-target', `${JSON.stringify(text)} ${problem}`, {
-      hint: `Add an offset. In this machine’s time zone, that is ${time.local}${findLocalOffset(time.local)}.`,
-    });
+    throw new RestoreError('bad-target', `${JSON.stringify(text)} ${problem}`, { hint: adviseOffset(time) });
   }
 
   const atMs = parseTimeMs(text);
@@ -64,6 +62,15 @@ export function parseTarget(text: string): RestoreTarget {
   throw new RestoreError('bad-target', `${JSON.stringify(text)} is not a valid restore target`, {
     hint: `Specify ${TARGETS}.`,
   });
+}
+
+/** This machine's offset would be a wrong guess for a time that names another zone. */
+function adviseOffset({ local, zone }: WrittenTime): string {
+  if (zone === undefined)
+    return `Add an offset. In this machine’s time zone, that is ${local}${findLocalOffset(local)}.`;
+
+  const meanings = listOffsets(zone).map((offset) => `${local}${offset}`);
+  return `Write the offset of ${zone} instead: ${meanings.join(' or ') || `${local}+HH:MM`}.`;
 }
 
 export const targetOf = ({ target, full }: ArchivePoint): RestoreTarget => parseTarget(full ?? target);

@@ -25,6 +25,7 @@ const FORMS = [
   `${MONTH} ${DAY} ${CLOCK}${ZONE} ${YEAR}`,
   `${MONTH} ${DAY} ${CLOCK} ${YEAR}${ZONE}`,
   `${DAY} ${MONTH} ${YEAR} ${CLOCK}${ZONE}`,
+  `${DAY} ${MONTH} ${CLOCK}${ZONE} ${YEAR}`,
 ].map((form) => new RegExp(`^${WEEKDAY}${form}$`, 'i'));
 
 /** The names in the time zone database. Some stand for several offsets. */
@@ -57,6 +58,20 @@ const ZONE_NAMES: Readonly<Record<string, string>> = {
   '+13:00': 'NZDT',
 };
 
+/** What `Intl` calls each meaning of an ambiguous name. It has no short names for most of them. */
+const FULL_NAMES: Readonly<Record<string, RegExp>> = {
+  'CDT-05:00': /^Central Daylight/,
+  'CDT-04:00': /^Cuba Daylight/,
+  'CST-06:00': /^Central Standard/,
+  'CST-05:00': /^Cuba Standard/,
+  'CST+08:00': /^(China|Taipei|Taiwan) Standard/,
+  'IST+01:00': /^Irish Standard/,
+  'IST+02:00': /^Israel Standard/,
+  'IST+05:30': /^India Standard/,
+  'PST-08:00': /^Pacific Standard/,
+  'PST+08:00': /^Philippine Standard/,
+};
+
 const pad = (value: number): string => String(value).padStart(2, '0');
 
 /** Returns `null` if the text is no time, or names one that does not exist. */
@@ -85,17 +100,28 @@ export function findLocalOffset(local: string): string {
   return `${minutes < 0 ? '-' : '+'}${pad(Math.floor(size / 60))}:${pad(size % 60)}`;
 }
 
-/** A name with several meanings counts only where this machine's own zone has one of them. */
+export function listOffsets(zoneName: string): readonly string[] {
+  return Object.entries(ZONE_NAMES)
+    .filter(([, names]) => names.split(' ').includes(zoneName.toUpperCase()))
+    .map(([offset]) => offset);
+}
+
+/** A name with several meanings counts only if it is the name of this machine's own zone. */
 function findOffset(zone: string, local: string): string | null {
   const [, hours, minutes = '00'] = /^([+-]\d\d):?(\d\d)?/.exec(zone) ?? [];
   if (hours !== undefined) return `${hours}:${minutes}`;
 
-  const offsets = Object.entries(ZONE_NAMES)
-    .filter(([, names]) => names.split(' ').includes(zone.toUpperCase()))
-    .map(([offset]) => offset);
-  const possible =
-    offsets.length > 1 ? offsets.filter((offset) => offset === findLocalOffset(local)) : offsets;
+  const offsets = listOffsets(zone);
+  const possible = offsets.length > 1 ? offsets.filter((offset) => isOwnZone(zone, offset, local)) : offsets;
   return possible[0] ?? null;
+}
+
+/** An equal offset proves nothing: New York has that of Cuba's CST, and its people mean Chicago's. */
+function isOwnZone(zone: string, offset: string, local: string): boolean {
+  const format = new Intl.DateTimeFormat('en-US', { timeZoneName: 'long' });
+  const parts = format.formatToParts(new Date(`${local}${offset}`));
+  const ownName = parts.find(({ type }) => type === 'timeZoneName')?.value ?? '';
+  return FULL_NAMES[`${zone.toUpperCase()}${offset}`]?.test(ownName) === true;
 }
 
 /** `Date.parse` turns 30 February into a day in March. */
