@@ -1,7 +1,10 @@
-/** Removes the user, the password and the query from anything that looks like an address, even an invalid one. */
+/**
+ * Removes the user, the password and the query from anything that looks like an address, even an invalid one. A login
+ * may hold any character, so all between the scheme and the last `@` goes. An image's digest is no login.
+ */
 export function hideCredentials(text: string): string {
-  return text
-    .replace(/\/\/.*@/s, '//…@')
-    .replace(/^[\w.-]+:[^/,\s]+@(?!sha256:)/, '…@')
-    .replace(/(:\/\/[^?]*\?).+/s, '$1…');
+  const scheme = /^[^:@]*:?\/\//.exec(text)?.[0] ?? '';
+  const login = scheme === '' ? /^[^:]*:.*@(?!sha256:)/s : /^.*@/s;
+  const rest = text.slice(scheme.length).replace(login, '…@');
+  return `${scheme}${rest}`.replace(/(:\/\/[^?]*\?).+/s, '$1…');
 }

@@ -88,10 +88,13 @@ function directoryOf(command: Command): string | undefined {
   return isFromThere ? config : undefined;
 }
 
-/** Commander's errors repeat what was typed, such as an address with a login. */
+/** Commander's errors repeat what was typed, such as an address with a login. An unknown option may hold anything. */
 function withoutPasswords(error: string, words: readonly string[]): string {
   let text = error;
   for (const word of words) {
+    const withoutValue = word.replace(/^(-[\w-]+[=:]).+/s, '$1…');
+    text = text.replace(`unknown option '${word}'`, () => `unknown option '${withoutValue}'`);
+
     const value = word.replace(/^--?[\w-]+=/, '');
     text = text.replaceAll(value, () => hideCredentials(value));
   }

@@ -1,3 +1,4 @@
+import { hideCredentials } from '../../base/hide-credentials.ts';
 import { command, sentences } from '../../base/message.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { ETCD_TUNING } from './etcd-tuning.ts';
@@ -51,10 +52,11 @@ export function splitFlags(argv: readonly string[], findings: Findings): readonl
     const word = argv[index] ?? '';
     const match = /^(--?)([A-Za-z][A-Za-z0-9_-]*)(?:=([\s\S]*))?$/.exec(word);
     if (match === null) {
+      const shown = excerpt(hideCredentials(word));
       findings.problems.push({
         code: 'unknown',
-        where: excerpt(word),
-        message: `"${excerpt(word)}" is not an option`,
+        where: shown,
+        message: `"${shown}" is not an option`,
         hint: sentences`Write options as --name value or --name=value. See ${command('scheduler --help')}.`,
       });
       continue;

@@ -3,6 +3,7 @@ import { resolveOptions } from '../../../src/protocol/options/option-sources.ts'
 
 test.for([
   [['--master=http://me:hunter2@mesos.example'], '"http://…@mesos.example"'],
+  [['me:hunter2@mesos.example'], '"…@mesos.example"'],
   [['--archive=s3://key:hunter/2@bucket'], '"s3://…@bucket"'],
   [
     ['--artifact-uri=https://a.example/?key=hunter2', '--artifact-uri=https://b.example'],
