@@ -241,3 +241,17 @@ test('check opens every file, and warns of backups on this disk', async () => {
   ])
     expect(stdout).toContain(text);
 });
+
+test('a server that answers everything is not Marathon, and its password is not shown', async (context) => {
+  skipWithout(context, 'curl');
+  const { cli } = await newDirectory('--run-with=marathon', '--artifact-image=image');
+  const server = createServer((_, response) => response.end('{}')).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+
+  const { port } = server.address() as AddressInfo;
+  const { code, stdout, stderr } = await cli('start', `--marathon=http:/admin:hunter2@127.0.0.1:${port}`);
+  expect(code).toBe(1);
+  expect(stderr).toContain('is not Marathon');
+  expect(`${stdout}${stderr}`).not.toMatch(/hunter2|invalid_type/);
+});

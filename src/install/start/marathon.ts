@@ -32,7 +32,11 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
   const id = path.posix.join('/', String(marathonAppOf(setup, await readGenerated(file))['id']));
   const base = address.replace(/\/+$/, '');
   const url = `${base}/v2/apps${id}`;
-  const read = (): Promise<Values | null> => request('GET', url);
+  const read = async (): Promise<Values | null> => {
+    const answer = await request('GET', url);
+    if (answer !== null && !isValues(answer['app'])) throw notMarathon(base);
+    return answer;
+  };
   const { ask, accepts, command } = directScheduler(setup, waiter.clock);
   const { look, restarting } = watchApp(
     {
@@ -120,12 +124,15 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
 /** Any other server, such as a Mesos master, also says that it has no such app. Marathon always has the list. */
 async function findTwinAt(base: string, { options }: Wanted): ReturnType<typeof findTwin> {
   const listing = request('GET', `${base}/v2/apps`);
-  if ((await listing.catch(() => undefined)) === null) {
-    throw new SetupError('step-failed', `${hideCredentials(base)} is not Marathon: it has no /v2/apps`, {
-      hint: 'Nothing was changed. Give --marathon the address of Marathon, whose usual port is 8080.',
-    });
-  }
+  if ((await listing.catch(() => undefined)) === null) throw notMarathon(base);
+
   return await findTwin(options.frameworkName, async () => appsSchema.parse(await listing).apps);
+}
+
+function notMarathon(base: string): SetupError {
+  return new SetupError('step-failed', `${hideCredentials(base)} is not Marathon: it has no /v2/apps`, {
+    hint: 'Nothing was changed. Give --marathon the address of Marathon, whose usual port is 8080.',
+  });
 }
 
 function withIdentity(app: Values, { fingerprint }: Wanted): Values {
