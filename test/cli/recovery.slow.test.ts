@@ -55,6 +55,16 @@ describe('recover', () => {
     await expect(result.stdout + result.stderr).toMatchFileSnapshot('golden/recover.txt');
   });
 
+  test('does not advise waiting for a member that is paused', async () => {
+    const waiting = viewWith({ outlook: { ...OUTLOOK, mayRecover: false } });
+    expect((await run('recover', '', waiting)).stderr).toContain('Try again later');
+
+    const members = waiting.members.map((member) => ({ ...member, paused: { by: 'alice', atMs: 0 } }));
+    const { stdout, stderr } = await run('recover', '', { ...waiting, members });
+    expect(stdout).toContain('pod resume');
+    expect(stderr).toContain('Nothing was changed');
+  });
+
   test('says what could not be read if there is nothing to recover from', async () => {
     const unread = 'the archive cannot be read: EACCES';
     const result = await run(

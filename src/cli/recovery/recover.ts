@@ -75,12 +75,14 @@ async function recover(flags: Flags): Promise<void> {
   stream.write(renderOutlook(view.framework.name, outlook, paintFor(stream, process.env)));
   stream.write(renderNextStep(view, outlook));
   if (!outlook.mayRecover) {
+    // Any other next step is something to do, such as resuming a member, and waiting would not replace it.
+    const canOnlyLook = nextStepOf(view, outlook).command.startsWith('status --direct');
     throw new RecoveryCommandError(
       'nothing-to-recover',
       sentences`no recovery can start yet: ${readMessage(outlook)}`,
       {
         hint:
-          outlook.state === 'waiting'
+          outlook.state === 'waiting' && canOnlyLook
             ? sentences`Try again later. ${deadHostDelayText(outlook)}`
             : 'Nothing was changed.',
       },
