@@ -109,3 +109,14 @@ test('a secret needs its principal', () => {
   expect(conflictIn(flagsOf('--secret-file s'))).toBe('--secret-file needs --principal');
   expect(conflictIn(flagsOf('--secret-file s --principal p'))).toBeNull();
 });
+
+test('what the proxy connects to adds up, and what it opens keeps its last value', () => {
+  const line =
+    '--scheduler=a:1 --scheduler=b:1 --listen-client-urls=0.0.0.0:1 --listen-client-urls=127.0.0.1:1 ' +
+    '--allow-origins=* --allow-origins=https://a.example';
+  expect(optionsOf(line)).toMatchObject({
+    schedulers: ['http://a:1', 'http://b:1'],
+    listen: [{ host: '127.0.0.1', port: 1 }],
+    allowedOrigins: ['https://a.example'],
+  });
+});

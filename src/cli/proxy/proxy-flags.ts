@@ -83,7 +83,7 @@ export function proxyOptions(environment: Environment): readonly Option[] {
       `Mesos masters, or their zk:// address (default: ${DEFAULT_MASTER}, unless --scheduler or --discovery-srv is set)`,
       parserOf(mastersKind),
     ),
-    option('--scheduler <urls>', 'Addresses of the schedulers’ API', listOf(parseScheduler)),
+    option('--scheduler <urls>', 'Addresses of the schedulers’ API', growingListOf(parseScheduler)),
     option(
       '--discovery-srv <domain>',
       'Domain of the SRV records (default with --master: <framework-name>.mesos)',
@@ -92,7 +92,7 @@ export function proxyOptions(environment: Environment): readonly Option[] {
     option(
       '--dns-servers <addresses>',
       'DNS servers for the SRV records (default: those of the system)',
-      listOf(parseDnsServer),
+      growingListOf(parseDnsServer),
     ),
     option(
       '--listen-client-urls <urls>',
@@ -223,16 +223,23 @@ export function withTwoDashes(words: readonly string[]): readonly string[] {
   return words.map((word) => (names.includes(/^-([^=]+)/.exec(word)?.[1] ?? '') ? `-${word}` : word));
 }
 
-/** Parses a comma-separated list, adds it to that of an earlier flag, and drops repeated entries. */
-function listOf<T>(parse: (text: string) => T): (text: string, earlier?: readonly T[]) => readonly T[] {
-  return (text, earlier = []) => {
+/** Parses a comma-separated list, and drops repeated entries. */
+function listOf<T>(parse: (text: string) => T): (text: string) => readonly T[] {
+  return (text) => {
     const parts = splitList(text);
     if (parts.length > LIST_MAX)
       throw new InvalidArgumentError(`It must not have more than ${LIST_MAX} entries.`);
 
-    const values = [...earlier, ...parts.map((part) => parse(part))];
+    const values = parts.map((part) => parse(part));
     return [...new Map(values.map((value) => [JSON.stringify(value), value])).values()];
   };
+}
+
+/** Adds to the list of an earlier flag. That is only for what the proxy connects to, as it must not open more than meant. */
+function growingListOf(
+  parse: (text: string) => string,
+): (text: string, earlier?: readonly string[]) => readonly string[] {
+  return (text, earlier = []) => [...new Set([...earlier, ...listOf(parse)(text)])];
 }
 
 function parseScheduler(text: string): string {
