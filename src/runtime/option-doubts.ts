@@ -1,5 +1,7 @@
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
 import type { Finding } from '../assessment/problems.ts';
-import { sentences } from '../base/message.ts';
+import { command, type Message, option, sentences } from '../base/message.ts';
 import type { Doubt } from '../protocol/options/option-reading.ts';
 import { throwIfAny } from '../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../protocol/options/options.ts';
@@ -12,7 +14,8 @@ import { readRecordIn } from './state/file-state-store.ts';
 
 /* A mistake in the options is refused at a first start, and must not stop a service that may have run with it. */
 
-type ServiceOptions = LocationOptions & Pick<SchedulerOptions, 'stateDir'>;
+type ServiceOptions = LocationOptions &
+  Pick<SchedulerOptions, 'stateDir' | 'archiveKeyFile' | 'archiveCopy' | 'archiveCopyKeyFile'>;
 
 /** Returns the warnings for the service's status. Rejects with an `OptionsError` if the service is new. */
 export async function admitDoubts(
@@ -23,14 +26,28 @@ export async function admitDoubts(
   const namesNewArchive = unexcused.some(({ path }) => path?.option === 'archive');
   if (unexcused.length > 0 && (namesNewArchive || !(await hasArchive(options)))) throwIfAny(unexcused);
 
-  return doubts.map(({ message, hint }) => ({
+  return doubts.map((doubt) => ({
     code: 'option-mistaken',
-    message: sentences`${message}. ${hint}`,
+    message: sentences`${doubt.message}. ${adviseAfterUse(doubt, options)}`,
   }));
 }
 
+/** Once backups have been written with a mistake, merely correcting it would stop them or leave them behind. */
+function adviseAfterUse({ path, keyOf, hint }: Doubt, options: ServiceOptions): Message {
+  if (path !== undefined && existsSync(path.value))
+    return sentences`${hint} First stop the service, and move ${resolve(path.value)} to the new path, or its content stays behind.`;
+
+  if (keyOf === undefined || options[keyOf] === null || options[`${keyOf}KeyFile`] !== null) return hint;
+
+  if (keyOf === 'archiveCopy') {
+    const state = options.archiveKeyFile === null ? 'is not encrypted' : 'has the key of the first';
+    return sentences`The second backup location ${state}, and cannot get another key. Remove that setting. To use the key, set ${option('--archive-copy-key-file')}, and name an empty location in ${option('--archive-copy')}.`;
+  }
+  return sentences`The archive is not encrypted, and cannot get a key. Remove that setting. To encrypt the backups, stop the service, and copy them to a new location with ${command('backup copy')} and its --to-key-file. Then name that location in ${option('--archive')}, and the key in ${option('--archive-key-file')}.`;
+}
+
 /** The state answers first, because the location may be away. A default state directory may be another archive's. */
-async function hasArchive(options: ServiceOptions): Promise<boolean> {
+export async function hasArchive(options: ServiceOptions): Promise<boolean> {
   const hasState = (await readRecordIn(options.stateDir).catch(() => null)) !== null;
   if (options.archive === null) return hasState;
 

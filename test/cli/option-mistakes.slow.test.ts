@@ -1,9 +1,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, type TestContext, test } from 'vitest';
 import { variableOf } from '../../src/protocol/options/options.ts';
+import { openFileStateStore } from '../../src/runtime/state/file-state-store.ts';
 import { PROGRAM } from '../built-program.ts';
 import { temporaryDirectory } from '../proxy/proxy-process.ts';
 import { until } from '../wait.ts';
@@ -142,6 +145,30 @@ describe.for(SERVICES)('$command', (service) => {
     expect(end).toBe(service.command === 'scheduler' ? 2 : 'started');
     expect(output.match(/--[\w-]+ is set twice/g)).toEqual(['--log-level is set twice']);
   });
+});
+
+test('a follower that has run before keeps to its last endpoints if the earlier ones are refused', async (context) => {
+  const server = createServer((_, response) => response.end()).listen(0, '127.0.0.1');
+  context.onTestFinished(() => void server.close());
+  await once(server, 'listening');
+
+  const wrongScheme = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const settings = [wrongScheme, NOWHERE].map(
+    (value): Setting => ({ source: 'flag', name: 'endpoints', value }),
+  );
+  const needed = { archive: 'backups', port: '0', 'state-dir': 'state' };
+  const service = { command: 'backup follow', file: 'follower.json', needed, folder: '', list: '' };
+  const awaited = NOWHERE;
+  expect((await start(context, service, settings, { awaited })).output).not.toContain('set twice');
+
+  const home = temporaryDirectory(context);
+  const store = await openFileStateStore(join(home, 'state'));
+  await store.save(Buffer.from(JSON.stringify({ follower: { id: 'a', archive: null } })), null);
+  await store.close();
+
+  const { output } = await start(context, service, settings, { home, awaited });
+  expect(output).toContain('--endpoints is set twice');
+  expect(output.split('set twice')[1]).toContain(NOWHERE);
 });
 
 test('a usage error prints no password', async (context) => {

@@ -99,8 +99,9 @@ export const SCHEDULER_PROBLEMS = {
   }),
   'option-mistaken': row('warning', 'service', 'Warning', {
     meaning:
-      'A variable is misspelt, or a path is `false` or begins with `$`. A new service would be refused.',
-    remedy: 'Correct the option. Backups stay where and how they were written, so copy those that you need.',
+      'A variable is misspelt, or a path is `false` or has a `$VARIABLE`. A new service would be refused.',
+    remedy:
+      'Do as the message says. Backups stay where and how they were written, so copy those that you need.',
     next: { advice: 'To see where they are:', command: 'backup status' },
   }),
   'start-option-left': row('warning', 'service', 'Warning', {

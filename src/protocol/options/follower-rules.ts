@@ -21,15 +21,17 @@ export interface StoredFollowOptions extends Omit<FollowOptions, 'endpoints' | '
   readonly archive: string | null;
 }
 
+export interface ResolvedFollowOptions extends ResolvedOptions<FollowOptions> {
+  /** The value of the last `--endpoints`, if several add up. */
+  readonly lastEndpoints: FollowOptions['endpoints'] | undefined;
+}
+
 /** A write is then archived within a second. No loss bound depends on it, and large batches save CPU. */
 const DIRECTORY_SEGMENT_MS = 800;
 const BILLED_SEGMENT_MS = 1_000;
 
 /** Throws an `OptionsError` with every invalid option. */
-export function resolveFollowOptions(
-  inputs: OptionInputs,
-  defaultStateDir: string,
-): ResolvedOptions<FollowOptions> {
+export function resolveFollowOptions(inputs: OptionInputs, defaultStateDir: string): ResolvedFollowOptions {
   const { entries, allEntries, findings } = readOptionTable(FOLLOWER_TABLE, {
     ...inputs,
     file: inputs.file && anchorPaths(inputs.file),
@@ -47,7 +49,8 @@ export function resolveFollowOptions(
   throwIfAny(broken.map(([, ...texts]) => contradiction(...texts)));
 
   const options = withFollowerDefaults(values, defaultStateDir) as FollowOptions;
-  return { options, warnings: findings.warnings, doubts: findings.doubts };
+  const lastEndpoints = entries.get('endpoints')?.lastValue as ResolvedFollowOptions['lastEndpoints'];
+  return { options, warnings: findings.warnings, doubts: findings.doubts, lastEndpoints };
 }
 
 /** Throws an `OptionsError` for a bad value, but for no missing one. */

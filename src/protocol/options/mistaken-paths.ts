@@ -14,7 +14,8 @@ export function objectToPath(text: string): { readonly problem: string; readonly
     };
   }
 
-  const variable = /^\$(?:[A-Za-z_]\w*|\{\w+\}|\(\w+\))/.exec(text)?.[0];
+  // Further on, a bare `$` may well be part of a name. A bucket's prefix cannot show that it is in use.
+  const variable = /^\$(?:[A-Za-z_]\w*|\(\w+\))|(?<!:\/\/.*)\$\{[^}]+\}/.exec(text)?.[0];
   if (variable === undefined) return null;
   return { problem: `no shell has replaced ${variable}`, hint: 'Write the full path.' };
 }

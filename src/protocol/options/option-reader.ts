@@ -2,6 +2,7 @@ import path from 'node:path';
 import { hideCredentials } from '../../base/hide-credentials.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { isPath } from '../stores/store-kinds.ts';
+import { doubtIgnoredKeys } from './ignored-keys.ts';
 import { isPathKind, objectToPath } from './mistaken-paths.ts';
 import { type OptionFile, readOptionFile } from './option-file.ts';
 import { readFlags } from './option-flags.ts';
@@ -64,6 +65,8 @@ export function readOptionTable<Key extends string>(
     entries.set(key, entry);
     notePathDoubt(spec, entry, file, findings);
   }
+
+  findings.doubts.push(...doubtIgnoredKeys(findings.ignored, (option) => entries.has(option as Key)));
   return { entries, allEntries: layers.flat(), findings };
 }
 
@@ -105,7 +108,7 @@ function pick<Key extends string>(
 
   const texts = rivals.map(({ text }) => text);
   const list = chosen.source === 'flag' ? joinLists(kind, texts) : null;
-  if (list !== null) return { ...chosen, value: list.value };
+  if (list !== null) return { ...chosen, value: list.value, lastValue: chosen.value };
 
   if (table.isLenient) {
     findings.warnings.push(describeRepetition(`--${name}`));

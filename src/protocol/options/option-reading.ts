@@ -2,6 +2,8 @@ import { hideCredentials } from '../../base/hide-credentials.ts';
 import { command, type Message, type MessageFields, messageFields, sentences } from '../../base/message.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
+import { guessKeyOwner, looksLikeKey } from './ignored-keys.ts';
+import { isPathKind } from './mistaken-paths.ts';
 import { nearest } from './near-name.ts';
 import type { Objection, OptionKind } from './option-kinds.ts';
 import { findInTable, findOption, findRetired, namesOf, type Source } from './option-names.ts';
@@ -28,6 +30,8 @@ export function contradiction(where: string, message: Message, hint: string): Op
 export interface Doubt extends OptionProblem {
   /** Set if the mistake is this value of a path option. */
   readonly path?: { readonly option: string; readonly value: string };
+  /** Set if the mistake keeps a key from this backup location. */
+  readonly keyOf?: 'archive' | 'archiveCopy';
 }
 
 /** Collects problems and warnings while options are read. */
@@ -35,9 +39,11 @@ export interface Findings {
   readonly problems: OptionProblem[];
   readonly doubts: Doubt[];
   readonly warnings: string[];
+  /** The settings that were dropped with only a warning. */
+  readonly ignored: string[];
 }
 
-export const createFindings = (): Findings => ({ problems: [], doubts: [], warnings: [] });
+export const createFindings = (): Findings => ({ problems: [], doubts: [], warnings: [], ignored: [] });
 
 /** What holds for all values that one service reads. */
 export interface Reading<Key extends string = string> {
@@ -55,6 +61,8 @@ export interface Entry<Key extends string = string> {
   readonly where: string;
   readonly text: string;
   readonly value: unknown;
+  /** Set if `value` is a list that repeated flags add up to. */
+  readonly lastValue?: unknown;
   readonly weak: boolean;
   readonly isLastResort: boolean;
   /**
@@ -101,7 +109,9 @@ export function parseRawOption<Key extends string>(given: Given, reading: Readin
   }
   // Values from a file with Windows line endings may end with \r.
   const line = written.replace(/[\r\n]+$/, '');
-  const text = isSecret ? line : withPorts(line, where, reading);
+  // A follower's paths have always been taken as they are written.
+  const isLiteral = isSecret || (table.isLenient && isPathKind(kind));
+  const text = isLiteral ? line : withPorts(line, where, reading);
   if (text === null || isUnfitDefault(alias, where, text, findings)) return null;
   const parsed = kind.parse(rewrite(text, alias, where, findings));
   const isLastResort = alias?.isLastResort === true;
@@ -123,6 +133,8 @@ function withPorts(text: string, where: string, { environment, findings }: Readi
     return port;
   });
   if (missing.length === 0) return filled;
+
+  findings.ignored.push(where);
   findings.warnings.push(
     `${where} is "${excerpt(hideCredentials(text))}", which is ignored because the environment does not set ${missing.join(' or ')}`,
   );
@@ -144,7 +156,7 @@ function isUnfitDefault(
 }
 
 function noteUnknown({ source, name: spelled, where, text }: Given, { table, findings }: Reading): void {
-  const { problems, doubts, warnings } = findings;
+  const { problems, doubts, warnings, ignored } = findings;
   const name = spelled.replace(/^-/, '');
   const retired = findRetired(source, name, table);
   if (retired?.rejects?.value.test(text?.trim() ?? '') === true) {
@@ -159,18 +171,27 @@ function noteUnknown({ source, name: spelled, where, text }: Given, { table, fin
   // A shell may have the scheduler's variables while it starts another service.
   const isSchedulers = source === 'environment' && findOption(source, name) !== null;
   const maySuggest = !isSchedulers && problems.length + doubts.length < NEAREST_MAX;
-  const near = maySuggest ? nearest(name, namesOf(table, source)) : null;
+  const isKey = source === 'environment' && looksLikeKey(name);
+  const candidates = namesOf(table, source).filter((known) => !isKey || looksLikeKey(known));
+  const near = maySuggest ? nearest(name, candidates) : null;
   // Other tools may also set ETCD_MESOS_*, so an unknown variable is an error only if it looks like a typo.
   if (source === 'environment' && near === null) {
     warnings.push(`${where} is ignored because it is not a known option`);
+    if (!isSchedulers) ignored.push(where);
     return;
   }
 
   const help = sentences`See ${command(`${table.command} --help`)}.`;
   const hint =
     near === null ? help : sentences`Did you mean ${source === 'flag' ? `--${near}` : near}? ${help}`;
-  const list = source === 'environment' && table.isLenient ? doubts : problems;
-  list.push({ code: 'unknown', where, message: `unknown option ${where}`, hint });
+  const problem: OptionProblem = { code: 'unknown', where, message: `unknown option ${where}`, hint };
+  if (source !== 'environment' || !table.isLenient) {
+    problems.push(problem);
+    return;
+  }
+
+  const isArchiveKey = near !== null && /ARCHIVE_(COPY_)?KEY_FILE$/.test(near);
+  doubts.push(isArchiveKey ? { ...problem, keyOf: guessKeyOwner(near) } : problem);
 }
 
 /** Converts the value of a legacy option to the format that the current option expects. */

@@ -1,15 +1,15 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { OPTIONS_FILE } from '../../protocol/options/directory-options.ts';
-import { FOLLOWER_FILE, type FollowOptions } from '../../protocol/options/follower-options.ts';
+import { FOLLOWER_FILE } from '../../protocol/options/follower-options.ts';
 import {
+  type ResolvedFollowOptions,
   resolveFollowOptions,
   resolveStoredFollowOptions,
   type StoredFollowOptions,
 } from '../../protocol/options/follower-rules.ts';
 import type { OptionFile } from '../../protocol/options/option-file.ts';
 import type { OptionInputs } from '../../protocol/options/option-reader.ts';
-import type { ResolvedOptions } from '../../protocol/options/option-sources.ts';
 import { stateHome } from '../machine/state-home.ts';
 import { assertMayEnter, isDirectory, readJson } from '../scheduler/config-file.ts';
 import { StartError } from '../start-error.ts';
@@ -22,7 +22,7 @@ export function isFollowerDirectory(directory: string): boolean {
 export async function readFollowOptions(
   directory: string | undefined,
   given: Omit<OptionInputs, 'file'>,
-): Promise<ResolvedOptions<FollowOptions>> {
+): Promise<ResolvedFollowOptions> {
   const file = directory === undefined ? null : await readFollowerFile(directory);
   return resolveFollowOptions({ ...given, file }, defaultFollowerStateDir());
 }

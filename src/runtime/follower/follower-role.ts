@@ -10,15 +10,17 @@ import { ETCD_QUOTA_DEFAULT_BYTES } from '../../etcd/quota.ts';
 import { Follower } from '../../follower/follower.ts';
 import type { FollowerOptions } from '../../follower/follower-ports.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
-import type { ResolvedOptions } from '../../protocol/options/option-sources.ts';
+import type { ResolvedFollowOptions } from '../../protocol/options/follower-rules.ts';
+import { describeRepetition } from '../../protocol/options/option-kinds.ts';
 import { type BackupDisk, diskWarningsOf, watchBackupDisks } from '../archive/backup-disks.ts';
 import { createArchiveAccess } from '../archive/scheduler-archive.ts';
+import { EtcdAccessError } from '../http/etcd-access-error.ts';
 import { probeEtcd } from '../http/etcd-probe.ts';
 import { type ExternalEtcd, openExternalEtcd } from '../http/external-etcd.ts';
 import { createLogger } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
-import { admitDoubts } from '../option-doubts.ts';
+import { admitDoubts, hasArchive } from '../option-doubts.ts';
 import { StartError } from '../start-error.ts';
 import { openFileStateStore } from '../state/file-state-store.ts';
 import { startFollowerServer } from './follower-server.ts';
@@ -40,11 +42,8 @@ const AUTH_MS = 15_000;
 const PROBE_AGAIN_MS = 2_000;
 
 /** Runs `etcd-mesos backup follow` until `signal` aborts. Use `exitCodeOf` to map a rejection to an exit code. */
-export async function runFollower(
-  resolved: ResolvedOptions<FollowOptions>,
-  signal: AbortSignal,
-): Promise<void> {
-  const { options, warnings, doubts } = resolved;
+export async function runFollower(resolved: ResolvedFollowOptions, signal: AbortSignal): Promise<void> {
+  const { options, warnings, doubts, lastEndpoints } = resolved;
   const clock = createSystemClock();
   const mistakes = await admitDoubts(doubts, options);
 
@@ -53,15 +52,31 @@ export async function runFollower(
   for (const warning of [...warnings, ...mistakes.map(({ message }) => String(message))])
     log.warn('option', { warning });
 
-  const etcd = await openExternalEtcd(options, clock, log);
   try {
-    await serve({ options, mistakes, etcd, clock, log }, signal);
+    await connectAndServe({ options, mistakes, clock, log }, signal);
+  } catch (error) {
+    // Release 0.8 read only the last list, so a follower may have run with a wrong one before it.
+    const mayBeEarlierList = error instanceof EtcdAccessError && lastEndpoints !== undefined;
+    if (!mayBeEarlierList || !(await hasArchive(options))) throw error;
+
+    log.warn('option', { warning: `${describeRepetition('--endpoints')}, because ${error.message}` });
+    await connectAndServe(
+      { options: { ...options, endpoints: lastEndpoints }, mistakes, clock, log },
+      signal,
+    );
+  }
+  log.info('follower stopped');
+}
+
+async function connectAndServe(parts: Omit<Parts, 'etcd'>, signal: AbortSignal): Promise<void> {
+  const etcd = await openExternalEtcd(parts.options, parts.clock, parts.log);
+  try {
+    await serve({ ...parts, etcd }, signal);
   } catch (error) {
     if (error !== signal.reason) throw error;
   } finally {
     await etcd.close();
   }
-  log.info('follower stopped');
 }
 
 async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
