@@ -11,7 +11,7 @@ const HEAD = `# Commands
 
 This page lists every command of \`etcd-mesos\` with its arguments and options. \`npm run docs\` generates it from the
 definitions that \`--help\` prints. The [scheduler's options](options.md) and the [exit codes](exit-codes.md) have their own
-pages, and so have the differences of [\`dcos etcd\`](../dcos-cli.md).
+pages, and so have the differences of [\`dcos etcd\`](../dcos.md#the-dcos-etcd-command).
 
 Give a command your configuration directory with \`--config ~/etcd\`, or once with \`export ETCD_MESOS_CONFIG=~/etcd\`. It then
 finds the scheduler, the API token, the archive and the archive's key there.`;
