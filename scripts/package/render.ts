@@ -14,8 +14,6 @@ import { type Downloads, resources } from './universe-files.ts';
 
 /* Follows the steps of Cosmos, the DC/OS package manager: fill in the defaults, validate, render the template. */
 
-export { defaultsOf, merge };
-
 /** Returns a function that renders a package's app, and throws an error with one line per problem in the options. */
 export function rendererOf(
   schema: JsonObject,

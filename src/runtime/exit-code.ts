@@ -11,7 +11,7 @@ import { RecordError } from '../protocol/record/stored-record.ts';
 import { OrderKeyError } from '../protocol/signature.ts';
 import { TASK_EXIT } from '../protocol/task-exit.ts';
 import { ZooKeeperError } from '../zookeeper/errors.ts';
-import { ArtifactError } from './artifact/artifact.ts';
+import { ArtifactError } from './artifact/artifact-contents.ts';
 import { EtcdAccessError } from './http/etcd-access-error.ts';
 import { SchedulerClientError } from './http/scheduler-client.ts';
 import { systemErrorHint } from './machine/system-error.ts';

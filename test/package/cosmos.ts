@@ -1,9 +1,10 @@
 import { splitKey } from '../../scripts/package/json-schema.ts';
 import type { MarathonApp } from '../../scripts/package/marathon-app.ts';
-import { merge, render } from '../../scripts/package/render.ts';
+import { render } from '../../scripts/package/render.ts';
 import { EXAMPLE_DOWNLOADS } from '../../scripts/package/universe-files.ts';
 import { resolveOptions } from '../../src/protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../src/protocol/options/options.ts';
+import { merge } from '../../src/runtime/dcos/package-template.ts';
 
 export type { MarathonApp };
 

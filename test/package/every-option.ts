@@ -1,4 +1,4 @@
-import { merge } from '../../scripts/package/render.ts';
+import { merge } from '../../src/runtime/dcos/package-template.ts';
 
 /*
  * Some options exclude each other, so it takes several installations to set them all. The ports are 0 because the agents

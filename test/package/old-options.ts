@@ -1,5 +1,5 @@
 import type { TestContext } from 'vitest';
-import { defaultsOf } from '../../scripts/package/render.ts';
+import { defaultsOf } from '../../src/runtime/dcos/package-template.ts';
 import { universeSchema } from './universe-data.ts';
 
 /** Returns every option of an old revision with its default, as the DC/OS web interface would export it. */

@@ -2,12 +2,8 @@ import { describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { ArchiveError } from '../errors.ts';
 import { batchSizeBytes } from '../format/batch.ts';
-import {
-  createSegmentEncoder,
-  readSegment,
-  type SegmentEncoder,
-  type SegmentItem,
-} from '../format/segment.ts';
+import { createSegmentEncoder, readSegment, type SegmentEncoder } from '../format/segment.ts';
+import type { SegmentItem } from '../format/segment-items.ts';
 import { newSegmentHeader, type SegmentAuthor } from '../log/log-segments.ts';
 import type { LogEntry } from '../log/log-writer.ts';
 import { type ArchiveStore, ArchiveStoreError, type GrowingObject } from '../store/store-port.ts';

@@ -16,8 +16,6 @@ import {
 import { createFrameDecoder, createFrameEncoder, type Frame, type FrameEncoder } from './frames.ts';
 import { recordItem, type SegmentItem } from './segment-items.ts';
 
-export type { SegmentItem };
-
 /** Encodes one segment, which consists of a header frame, batch and proof frames, and an end frame. */
 export interface SegmentEncoder {
   readonly header: SegmentHeader;

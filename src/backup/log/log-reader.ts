@@ -2,7 +2,7 @@ import { ArchiveError, isDamage } from '../errors.ts';
 import type { Batch } from '../format/batch.ts';
 import type { Proof, SegmentEnd, SegmentHeader } from '../format/documents.ts';
 import { type LogBounds, segmentKey } from '../format/object-keys.ts';
-import type { SegmentItem } from '../format/segment.ts';
+import type { SegmentItem } from '../format/segment-items.ts';
 import type { Archive, Epoch } from './archive.ts';
 import type { SegmentOffset, TornTail } from './log-end.ts';
 import { boundsUpTo, findBounds, segmentOf } from './log-search.ts';

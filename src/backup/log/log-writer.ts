@@ -2,12 +2,8 @@ import { ArchiveError } from '../errors.ts';
 import { type Batch, batchSizeBytes, receivedAtMs } from '../format/batch.ts';
 import type { Gap, Proof, SegmentHeader } from '../format/documents.ts';
 import { segmentKey } from '../format/object-keys.ts';
-import {
-  createSegmentEncoder,
-  readSegment,
-  type SegmentEncoder,
-  type SegmentItem,
-} from '../format/segment.ts';
+import { createSegmentEncoder, readSegment, type SegmentEncoder } from '../format/segment.ts';
+import type { SegmentItem } from '../format/segment-items.ts';
 import { ArchiveStoreError, type GrowingObject } from '../store/store-port.ts';
 import { lineageOf, renewIdentity, reopenArchive } from './archive.ts';
 import { findLogEnd } from './log-end.ts';

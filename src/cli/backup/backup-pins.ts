@@ -1,6 +1,8 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { isPinName, timeText } from '../../backup/restore/restore-target.ts';
+import { findPin } from '../../backup/restore/single-backup.ts';
 import type { LaterWrites } from '../../backup/upkeep/pins.ts';
+import { pinBackup, unpinBackup, writesAfter } from '../../backup/upkeep/pins.ts';
 import { countOf } from '../../base/quantities.ts';
 import { findLastWriteMs } from '../../protocol/released-sentences.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
@@ -25,9 +27,7 @@ export function registerPins(command: Command): void {
 }
 
 async function pin(name: string, wanted: string, flags: ArchiveFlags): Promise<void> {
-  const { openArchiveToChange, pinBackup, writesAfter } = await import(
-    '../../runtime/archive/archive-place.ts'
-  );
+  const { openArchiveToChange } = await import('../../runtime/archive/archive-place.ts');
   const archive = await openArchiveToChange(flags, { readOnly: false }, never);
   const request = { name, full: wanted === 'latest' ? null : wanted, atMs: createSystemClock().wallMs() };
   const pinned = await pinBackup(archive, request, never);
@@ -52,9 +52,7 @@ function describeLack(lacks: LaterWrites | null): string {
 }
 
 async function unpin(name: string, flags: ArchiveFlags & { readonly yes?: true }): Promise<void> {
-  const { findPin, openArchiveToChange, unpinBackup } = await import(
-    '../../runtime/archive/archive-place.ts'
-  );
+  const { openArchiveToChange } = await import('../../runtime/archive/archive-place.ts');
   const archive = await openArchiveToChange(flags, { readOnly: false }, never);
   const found = await findPin(archive, name, never);
   if (!(await confirm(`The next pruning may delete full backup ${found.full}. Remove pin ${name}?`, flags)))

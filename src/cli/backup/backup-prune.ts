@@ -1,7 +1,15 @@
 import { type Command, InvalidArgumentError } from 'commander';
+import { readRetention } from '../../backup/log/stored-retention.ts';
 import { timeText } from '../../backup/restore/restore-target.ts';
-import type { RemovalPlan } from '../../backup/upkeep/retention.ts';
-import type { RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
+import {
+  describeDamagedEpoch,
+  planRemovals,
+  type RemovalPlan,
+  removePlanned,
+} from '../../backup/upkeep/retention.ts';
+import { longestOf, type RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
+import { replaceRule } from '../../backup/upkeep/stored-rule.ts';
+import { listThinned } from '../../backup/upkeep/thinned-list.ts';
 import { formatDuration, HOUR_MS, parseDurationMs } from '../../base/duration.ts';
 import { hasCode } from '../../base/errors.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
@@ -69,16 +77,7 @@ archive, --config or the environment says so.`,
 }
 
 async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: PruneFlags): Promise<void> {
-  const {
-    describeDamagedEpoch,
-    listThinned,
-    longestOf,
-    openArchiveToChange,
-    planRemovals,
-    readRetention,
-    removePlanned,
-    replaceRule,
-  } = await import('../../runtime/archive/archive-place.ts');
+  const { openArchiveToChange } = await import('../../runtime/archive/archive-place.ts');
   const { createSystemClock } = await import('../../runtime/machine/clock.ts');
   const archive = await openArchiveToChange(flags, { readOnly: !yes }, never);
   const stored = await readRetention(archive, never);

@@ -4,13 +4,13 @@ import {
   isUncheckedGap,
   selectEndPins,
 } from '../../backup/follow/follower-names.ts';
-import type { ArchiveSurvey, FullSurvey } from '../../backup/upkeep/survey.ts';
+import type { StartCheck } from '../../backup/upkeep/start-check.ts';
+import type { ArchiveSurvey, FullSurvey, Problem } from '../../backup/upkeep/survey.ts';
+import type { Finding, Verification } from '../../backup/upkeep/verify.ts';
 import { command, sentences } from '../../base/message.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import { formatThinning, isThinning } from '../../protocol/options/thinning.ts';
-import type { Finding, Problem, Verification } from '../../runtime/archive/archive-place.ts';
-import type { StartCheck } from '../../runtime/restore/run-start-check.ts';
 import type { Paint } from '../common/colours.ts';
 import { forReader } from '../common/reader.ts';
 import { CHECKSUMS_ONLY } from './restore-table.ts';

@@ -1,7 +1,9 @@
 import type { Command } from 'commander';
+import { findFull } from '../../backup/restore/single-backup.ts';
+import type { StartCheck } from '../../backup/upkeep/start-check.ts';
+import type { Problem } from '../../backup/upkeep/survey.ts';
+import type { Finding, Verification } from '../../backup/upkeep/verify.ts';
 import { describeError } from '../../base/errors.ts';
-import type { Finding, Problem, Verification } from '../../runtime/archive/archive-place.ts';
-import type { StartCheck } from '../../runtime/restore/run-start-check.ts';
 import { paintFor } from '../common/colours.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 import { parsePath } from '../common/option-values.ts';
@@ -30,7 +32,7 @@ export function register(command: Command): void {
     .description('Show the details of a full backup')
     .argument('<name>', 'Name of the full backup, as shown by `backup list`')
     .action(async (name: string, flags: ArchiveFlags) => {
-      const [archive, { findFull, renderFull }] = await open(flags);
+      const [archive, { renderFull }] = await open(flags);
       const { listedBytes: _, ...full } = await findFull(archive, name, never);
       printResult(flags, full, (paint) => renderFull(full, paint));
     });

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { printable, quotedBytes } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
-import { encodeFields } from '../../runtime/history/history.ts';
+import { encodeFields } from '../../etcd/protobuf.ts';
 import type { DiskKeys, DiskRequest } from '../../runtime/recovery/disk-keys.ts';
 import type { Entry } from '../../undo/history/entry.ts';
 import { findScope, type GivenScope } from '../../undo/history/history.ts';

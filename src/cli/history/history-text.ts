@@ -4,7 +4,7 @@ import { timeText } from '../../backup/restore/restore-target.ts';
 import { printable } from '../../base/printable-text.ts';
 import { quote } from '../../base/shell-quote.ts';
 import { placeFlagsOf } from '../../protocol/stores/place-options.ts';
-import { shownLocation } from '../../runtime/history/snapshot.ts';
+import { shownLocation } from '../../runtime/archive/snapshot-location.ts';
 import type { HistoryItem } from '../../undo/history/changes.ts';
 import type { ScopeArguments } from '../../undo/history/history.ts';
 import type { SnapshotPoint } from '../../undo/history/snapshot.ts';

@@ -1,8 +1,8 @@
 import { parseTarget } from '../../backup/restore/restore-target.ts';
 import { describeError } from '../../base/errors.ts';
 import { command, sentences } from '../../base/message.ts';
+import { shownLocation } from '../../runtime/archive/snapshot-location.ts';
 import { openExternalTarget } from '../../runtime/history/external-target.ts';
-import { shownLocation } from '../../runtime/history/snapshot.ts';
 import { openScheduledTarget, type UndoTarget } from '../../runtime/history/undo.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { fallsShort } from '../../undo/check.ts';

@@ -92,7 +92,8 @@ const usesArchive = (command: Command): boolean => command.getOptionValueSource(
 async function readRecoveries(flags: ReadFlags, command: Command): Promise<Recoveries> {
   if (!usesArchive(command))
     return await (await connect(flags)).read(`/v1/recoveries${WHOLE_REPORTS}`, recoveriesAnswerSchema);
-  const { openArchiveToRead, readReports } = await import('../../runtime/archive/archive-place.ts');
+  const { openArchiveToRead } = await import('../../runtime/archive/archive-place.ts');
+  const { readReports } = await import('../../backup/log/recovery-reports.ts');
   const never = new AbortController().signal;
   const { reports, damaged } = await readReports(await openArchiveToRead(flags, never), never);
   for (const { object, problem } of damaged)

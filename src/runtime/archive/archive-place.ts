@@ -120,14 +120,3 @@ export async function synthesizeWithin(
     async (work) => await synthesizeFull({ ...options, archive, work, clock: createSystemClock() }),
   );
 }
-
-export { readReports } from '../../backup/log/recovery-reports.ts';
-export { readRetention } from '../../backup/log/stored-retention.ts';
-export { findFull, findPin } from '../../backup/restore/single-backup.ts';
-export { pinBackup, unpinBackup, writesAfter } from '../../backup/upkeep/pins.ts';
-export { describeDamagedEpoch, planRemovals, removePlanned } from '../../backup/upkeep/retention.ts';
-export { longestOf } from '../../backup/upkeep/retention-policy.ts';
-export { replaceRule } from '../../backup/upkeep/stored-rule.ts';
-export type { Problem } from '../../backup/upkeep/survey.ts';
-export { listThinned } from '../../backup/upkeep/thinned-list.ts';
-export type { Finding, Verification } from '../../backup/upkeep/verify.ts';

@@ -9,8 +9,6 @@ import { ArtifactError, type ArtifactParts, readContents } from './artifact-cont
 import { type ArtifactManifest, filesSha256Of, textOf } from './manifest.ts';
 import { copiesOf, GZIP_LEVEL, manifestOf, packCompressed, packPlain, plainTarball } from './pack.ts';
 
-export { ArtifactError } from './artifact-contents.ts';
-
 /** A tarball with everything that a member's task needs. */
 export interface BuiltArtifact {
   /** The absolute path of the tarball. */

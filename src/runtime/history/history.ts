@@ -10,8 +10,6 @@ import { limitDeadBuffers } from '../machine/dead-buffers.ts';
 import { interruptible } from '../restore/interruptible.ts';
 import { withPrivateFiles } from './private-files.ts';
 
-export { encodeFields } from '../../etcd/protobuf.ts';
-
 export async function openReading(place: ArchiveLocation, signal: AbortSignal): Promise<Reading> {
   return { archive: await openArchiveToRead(place, signal), onBatch: limitDeadBuffers(), signal };
 }

@@ -12,8 +12,6 @@ import { createSystemClock } from '../machine/clock.ts';
 import { interruptible } from '../restore/interruptible.ts';
 import { withPrivateFiles } from './private-files.ts';
 
-export { shownLocation } from '../archive/snapshot-location.ts';
-
 export interface SnapshotRequest {
   /** The value of `--snapshot`. */
   readonly location: string;

@@ -5,8 +5,6 @@ import { type StartCheck, startNewest } from '../../backup/upkeep/start-check.ts
 import { withWorkDirectory } from '../machine/local-work-directory.ts';
 import { createEtcdHost } from './restore-programs.ts';
 
-export type { StartCheck } from '../../backup/upkeep/start-check.ts';
-
 /** Runs {@link startNewest} in a temporary directory, which is created under `options.within` if that is set. */
 export async function startNewestWithin(
   archive: Archive,

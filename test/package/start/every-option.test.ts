@@ -1,9 +1,9 @@
 import { mkdir, readdir } from 'node:fs/promises';
 import path from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
-import { merge } from '../../../scripts/package/render.ts';
 import { createOrderKey, fingerprintOf } from '../../../src/protocol/signature.ts';
 import { buildArtifact } from '../../../src/runtime/artifact/artifact.ts';
+import { merge } from '../../../src/runtime/dcos/package-template.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { s3ServerProgram, startS3Server } from '../../contract/archive-store/s3-server.ts';
 import { isRealMesos } from '../../mesos-under-test.ts';

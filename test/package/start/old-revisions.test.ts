@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { merge } from '../../../scripts/package/render.ts';
 import { isPortFree } from '../../../src/local/cluster/port-range.ts';
+import { merge } from '../../../src/runtime/dcos/package-template.ts';
 import { listMembers } from '../../e2e/etcd-on-mesos.ts';
 import { skipUnless, skipWithout } from '../../needs.ts';
 import { makeCertificates } from '../../runtime/certificates.ts';
