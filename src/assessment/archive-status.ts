@@ -1,12 +1,13 @@
 import { DAY_MS, formatAge } from '../base/duration.ts';
 import { command, type Message, option, sentences } from '../base/message.ts';
-import { countOf, formatBytes } from '../base/quantities.ts';
+import { formatBytes } from '../base/quantities.ts';
 import {
   gapsAfterFirstBackup,
   type PublishedArchive,
   type PublishedCopy,
 } from '../protocol/api/archive-view.ts';
 import { copySummary } from './copy-status.ts';
+import { againstWhat } from './evidence.ts';
 import {
   type Highlight,
   highlight,
@@ -161,9 +162,9 @@ export function lastTestOf(archive: PublishedArchive | PublishedCopy, atMs: numb
   const isRead = state === 'following' || ('lastFull' in archive && archive.lastFull !== null);
   if (last !== null && last.problems.length > 0)
     return { standing: damageTone(archive, 'archive-verification-failed'), text: last.problems.join('; ') };
-  const hashes = last?.proofsCompared ? ` (${countOf(last.proofsCompared, 'hash', 'hashes')} compared)` : '';
   const none = isRead ? 'none' : 'not read yet';
-  const text = last === null ? none : `revision ${last.revision} restored correctly${hashes}`;
+  const text =
+    last === null ? none : `revision ${last.revision} verified ${againstWhat(last.proofsCompared)}`;
   const delay = testDelayOf(archive, atMs);
   if (delay !== null) return { standing: toneFor('archive-untested'), text: `${text}; ${delay}` };
   if (last === null) return { standing: 'unknown', text };

@@ -1,4 +1,5 @@
 import { placeConditions } from '../assessment/conditions.ts';
+import { againstWhat } from '../assessment/evidence.ts';
 import { type Finding, kindOf } from '../assessment/problems.ts';
 import {
   describeEndPin,
@@ -85,7 +86,7 @@ function writerConditions(view: FollowerView): readonly Finding[] {
     found.push({ code: 'users-unread', message });
   }
   if (isTooLargeToHash) {
-    const message = 'restores are unproven, because a hash of so large a database would delay its clients';
+    const message = `restores are verified ${againstWhat(0)}, because a hash of so large a database would delay its clients`;
     found.push({ code: 'too-large-to-hash', message });
   }
   return found;

@@ -57,7 +57,7 @@ describe('backup now', () => {
     ]);
     expect([code, stdout, stderr]).toEqual([
       0,
-      'full backup f1 was taken and verified: revision 70, 4.0 KiB\n',
+      'full backup f1 was taken and verified against checksums only: revision 70, 4.0 KiB\n',
       '',
     ]);
     expect(asked).toEqual([
@@ -109,7 +109,7 @@ describe('backup status', () => {
         last full backup   001767237420000-00000002, revision 9007199254740900, 20.0 KiB, 23h47m ago, verified
         next full backup   2026-01-02T03:17:00Z
         last hash          revision 9007199254740990, 4m5s ago
-        last test restore  4d22h ago: revision 9007199254740000 restored correctly (12 hashes compared)
+        last test restore  4d22h ago: revision 9007199254740000 verified against checksums and 12 hashes from etcd
         last listing       4m5s ago: no backup or segment is missing
       archive-gap: revisions 5 to 6 are not in it
       "

@@ -110,7 +110,7 @@ describe('backup', () => {
       'the log begins after revision 11\n  missing from the log: revisions 61 to 70 (compacted)',
     );
     expect(stdout).toContain(
-      `full backup ${full} and the log cover revisions 11 to 60; verified against checksums only (unproven: no hash from etcd covers this data)`,
+      `full backup ${full} and the log cover revisions 11 to 60; verified against checksums only (no hash from etcd covers this data)`,
     );
     expect(stdout).toContain('the newest revision: revision 75 of epoch 1 cannot be restored');
     expect(stdout).toContain('1 problem found');

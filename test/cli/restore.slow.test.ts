@@ -57,7 +57,7 @@ describe('restore', () => {
     const file = fileOf('head.db');
     const { code, stdout, stderr } = await restore('--snapshot-file', file);
     expect(stdout).toContain('restored     revision 40 of 2026-03-01T09:30:40.000Z, epoch 1, cluster abc\n');
-    expect(stdout).toContain('verified     against checksums only (unproven: no hash from etcd covers');
+    expect(stdout).toContain('verified     against checksums only (no hash from etcd covers');
     expect(stderr).toContain('reading the full backup: ');
     expect(code).toBe(0);
     const backend = await openBackend(await checkedDatabase(createMemoryFile(await readFile(file))));

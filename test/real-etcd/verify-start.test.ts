@@ -69,7 +69,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       expect([code, stdout], stderr).toEqual([
         0,
         expect.stringMatching(
-          /^epoch 1: 0 revisions.*\n {2}full backup .*\netcd \S+ was started on revision \d+: 5001 keys, hash \d+\nno problems found: all data is intact and can be restored\n$/,
+          /^epoch 1: 0 revisions.*\n {2}full backup .*\netcd \S+ was started on revision \d+: 5001 keys, hash \d+\nno problems found: all data is intact and can be restored; verified against checksums .*\n$/,
         ),
       ]);
       const failing = join(directory, 'failing');

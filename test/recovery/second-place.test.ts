@@ -24,7 +24,7 @@ test('a lagging copy stands in for the archive, which later comes back', async (
   const members = await trial.members();
   const copied = await awaitCopied(trial, await clients.awaitWrites(1));
   await until('a test of the copy', PHASE_MS_MAX, async () =>
-    /its test restore .*restored correctly/.test((await trial.cli('backup', 'status')).stdout),
+    /its test restore .*verified against/.test((await trial.cli('backup', 'status')).stdout),
   );
 
   server.signal('SIGKILL');

@@ -38,8 +38,8 @@ export const FOLLOWER_PROBLEMS = {
     next: CHECK,
   }),
   'too-large-to-hash': row('notice', 'data', null, {
-    meaning: 'A hash of this database would delay its clients. So none is taken, and restores are unproven.',
-    guidance: 'You need not act. Restores are still checked against the archive’s own checksums.',
+    meaning: 'A hash of this database would delay its clients. So none is taken.',
+    guidance: 'You need not act. Restores are still verified against the archive’s own checksums.',
     next: CHECK,
   }),
   'users-unread': row('notice', 'data', null, {

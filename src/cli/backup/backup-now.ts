@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { archiveSummary } from '../../assessment/archive-status.ts';
 import { problemsAt } from '../../assessment/assess.ts';
+import { againstWhat } from '../../assessment/evidence.ts';
 import { formatAge } from '../../base/duration.ts';
 import { hasCode } from '../../base/errors.ts';
 import { command, type Message, readMessage, sentences } from '../../base/message.ts';
@@ -78,7 +79,7 @@ const parseAnswer = (text: string): BackupAnswer => backupAnswerSchema.parse(JSO
 function describe(answer: BackupAnswer): Message {
   if (answer.outcome === 'under-way') return sentences`${answer.message}; see ${command('backup status')}`;
   const { name, revision, sizeBytes } = answer;
-  return `full backup ${name} was taken and verified: revision ${revision}, ${formatBytes(sizeBytes)}`;
+  return `full backup ${name} was taken and verified ${againstWhat(0)}: revision ${revision}, ${formatBytes(sizeBytes)}`;
 }
 
 async function showStatus(flags: QueryFlags, running: Command): Promise<void> {

@@ -1,3 +1,4 @@
+import { againstWhat } from '../../assessment/evidence.ts';
 import {
   describeEndPin,
   describeUncheckedGap,
@@ -13,7 +14,7 @@ import { countOf, formatBytes } from '../../base/quantities.ts';
 import { formatThinning, isThinning } from '../../protocol/options/thinning.ts';
 import type { Paint } from '../common/colours.ts';
 import { forReader } from '../common/reader.ts';
-import { CHECKSUMS_ONLY } from './restore-table.ts';
+import { describeEvidence } from './restore-table.ts';
 
 type EpochSurvey = ArchiveSurvey['epochs'][number];
 type VerifiedEpoch = Verification['epochs'][number];
@@ -143,8 +144,7 @@ export function renderVerdict(
   const startProblems = (start?.problems ?? []).map((problem) => ({ object: 'the private etcd', problem }));
   const count = problems.length + startProblems.length;
   const result = count === 0 ? 'no problems found' : `${countOf(count, 'problem')} found`;
-  const wasRestored = epochs.some(({ restorable }) => restorable.some(({ proofs }) => proofs !== null));
-  const scope = count > 0 ? '' : `: all data is intact${wasRestored ? ' and can be restored' : ''}`;
+  const scope = count > 0 ? '' : `: ${describeScope(epochs)}`;
   return linesOf([
     ...(start === null
       ? []
@@ -156,6 +156,14 @@ export function renderVerdict(
       ? paint(result + scope, count > 0 ? 'red' : 'green')
       : paint(`the verification is incomplete; ${result} so far`, 'red'),
   ]);
+}
+
+function describeScope(epochs: Verification['epochs']): string {
+  const restores = epochs.flatMap(({ restorable }) => restorable.flatMap(({ proofs }) => proofs ?? []));
+  if (restores.length === 0) return 'all data is intact, but nothing was restored';
+
+  const hashes = restores.reduce((sum, { agreeing }) => sum + agreeing, 0);
+  return `all data is intact and can be restored; verified ${againstWhat(hashes)}`;
 }
 
 const problemLine = ({ object, problem }: Problem, paint: Paint): string =>
@@ -179,9 +187,7 @@ function verifiedLines(verified: VerifiedEpoch, owner: string, paint: Paint): re
 
 function comparisonText(proofs: VerifiedEpoch['restorable'][number]['proofs']): string {
   if (proofs === null) return '';
-  const { agreeing, newestAgreeing } = proofs;
-  if (newestAgreeing === null) return `; verified ${CHECKSUMS_ONLY}`;
-  return `; ${countOf(agreeing, 'hash', 'hashes')} matched, up to revision ${newestAgreeing}`;
+  return `; verified ${describeEvidence(proofs)}`;
 }
 
 /** Formats a timestamp so that it can be passed to `restore --to`. */

@@ -1,3 +1,4 @@
+import { againstWhat } from '../../assessment/evidence.ts';
 import { disagreementText } from '../../backup/restore/restore-proofs.ts';
 import { distanceText, timeText } from '../../backup/restore/restore-target.ts';
 import type { Synthesis } from '../../backup/upkeep/synthesis.ts';
@@ -5,9 +6,6 @@ import { printableAll } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { RestoreOutcome } from '../../runtime/restore/run-restore.ts';
 import type { Paint } from '../common/colours.ts';
-
-/** Follows the word "verified", wherever data was restored but could not be compared with a hash from etcd. */
-export const CHECKSUMS_ONLY = 'against checksums only (unproven: no hash from etcd covers this data)';
 
 type Line = readonly [label: string, text: string];
 
@@ -85,17 +83,20 @@ export function renderSynthesis(synthesis: Synthesis, paint: Paint): string {
 const linesOf = (lines: readonly Line[]): string =>
   lines.map(([label, text]) => `${label.padEnd(12)} ${text}\n`).join('');
 
+/** Follows the word "verified". */
+export function describeEvidence({
+  agreeing,
+  newestAgreeing,
+}: Pick<RestoreOutcome['proofs'], 'agreeing' | 'newestAgreeing'>): string {
+  if (newestAgreeing === null) return `${againstWhat(0)} (no hash from etcd covers this data)`;
+  return `${againstWhat(agreeing)}, up to revision ${newestAgreeing}`;
+}
+
 /** Reports whether the restored data matches the hashes that were recorded from the members. */
 function hashLines({ proofs }: Pick<RestoreOutcome, 'proofs'>, paint: Paint): readonly Line[] {
   const { agreeing, newestAgreeing, disagreeing, notComparable, leftOut } = proofs;
   const countHashes = (count: number): string => countOf(count, 'hash', 'hashes');
-  const verified =
-    newestAgreeing === null
-      ? paint(CHECKSUMS_ONLY, 'yellow')
-      : paint(
-          `against ${countHashes(agreeing)} reported by members, up to revision ${newestAgreeing}`,
-          'green',
-        );
+  const verified = paint(describeEvidence(proofs), newestAgreeing === null ? 'yellow' : 'green');
   return [
     ...(disagreeing.length === 0 || agreeing > 0 ? [['verified', verified] as const] : []),
     ...disagreeing.map((each): Line => ['WRONG', paint(disagreementText(each), 'red')]),

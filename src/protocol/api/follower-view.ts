@@ -42,7 +42,7 @@ export const followerViewSchema = z.object({
   endPins: z.array(z.object({ name: z.string(), epoch: z.number().int(), atMs: wallMs })),
   /** Why changes of etcd's users and roles go unnoticed until the next full backup. */
   usersProblem: z.string().nullable(),
-  /** If so, etcd is asked for no hash, and restores are unproven. */
+  /** If so, etcd is asked for no hash, and restores are verified against checksums only. */
   isTooLargeToHash: z.boolean(),
 });
 export type FollowerView = z.infer<typeof followerViewSchema>;
