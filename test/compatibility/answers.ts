@@ -59,7 +59,7 @@ const HARMLESS_COMMANDS = [
 /** What prints addresses or names for other programs to use. Its output must stay the same, byte for byte. */
 const EXACT = /^(endpoints|GET \/v1\/endpoints|GET \/members|pod list)/;
 
-/** Output that differs from a release's on purpose. docs/upgrade.md lists it. */
+/** Output that differs from a release's on purpose. The upgrade notes list it. */
 const CHANGED: Readonly<Record<string, readonly string[]>> = { [FIRST.name]: ['endpoints'] };
 
 /** Commands that fail. `SCHEDULER` is replaced by a scheduler command whose master does not exist. */
