@@ -28,6 +28,7 @@ export function createFollowerHost(
     // No proxy can send these clients elsewhere, so no member can be spared for a long scan (rule F1).
     spare: { isLarge, isNeeded: isLarge, proofAt: () => Promise.resolve(null) },
     alwaysSigns: true,
+    testsAtOnce: true,
     openArchive: async (store, _isFirst, signal) => {
       const found = await openKnownArchive(store, { id: archive.id, place: access.location }, signal);
       return withCheckedFulls(context, { archive: ownEpochsOf(found, number), epoch, generation });

@@ -18,7 +18,7 @@ import { LeaseGrants } from './lease-grants.ts';
 import { LogQueue, type Spooling } from './log-queue.ts';
 import { ProofTaker, type SpareHasher } from './proof-taker.ts';
 import { Pruner } from './pruner.ts';
-import { RestoreTester, type VerificationOptions } from './restore-tester.ts';
+import { RestoreTester, type RestoreTesterOptions, type VerificationOptions } from './restore-tester.ts';
 import { type ArchiveSource, RevisionWatcher } from './revision-watcher.ts';
 import { Shutdown } from './shutdown.ts';
 import type { Spool, SpoolStorage } from './spool.ts';
@@ -96,6 +96,7 @@ export interface ArchiverOptions {
   readonly testRestore: FullTakerOptions['testRestore'];
   /** `null` disables scheduled verification. */
   readonly verification: VerificationOptions | null;
+  readonly testsAtOnce?: RestoreTesterOptions['testsAtOnce'];
   /** Set if the epoch was created by a recovery. The first full backup is then verified and passed to `onFirstFull`. */
   readonly restored?:
     | { readonly firstRevision: bigint; readonly onFirstFull: (full: Full) => void }

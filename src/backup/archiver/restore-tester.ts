@@ -25,8 +25,8 @@ export interface RestoreTesterOptions {
   readonly logger: Logger;
   /** How long after the start a missed test is made up for. */
   readonly catchUpMs: number;
-  /** Whether an epoch without any test gets one at once, unless there is no schedule. */
-  readonly testsAtOnce?: boolean;
+  /** Whether an epoch without any test gets one as soon as it has a full backup, unless there is no schedule. */
+  readonly testsAtOnce?: boolean | undefined;
   readonly hasFull: () => boolean;
   /** Also called for an earlier scheduler's failure, if no tested full backup has followed it. */
   readonly onFailure: (problem: string, gap: Gap | null) => void;
@@ -47,6 +47,9 @@ export interface RestoreTesterStatus {
 const CHECK_MS_MAX = 60_000;
 const RETRY_MS = 10 * 60_000;
 const STORE_MS = 10_000;
+const FIRST_FULL_CHECK_MS = 250;
+/** A hash is taken after each full backup. It is usually in the log after this time, so that the test can compare it. */
+const FIRST_HASH_MS = 2_500;
 
 /** Test-restores the newest revision on a schedule, and keeps the results of all test restores in the archive. */
 export class RestoreTester {
@@ -117,8 +120,8 @@ export class RestoreTester {
     const { verification, clock, hasFull, catchUpMs } = this.#options;
     const untilDueMs = (): number => (this.#nextAtMs() ?? Number.POSITIVE_INFINITY) - clock.wallMs();
     let notBeforeMs = clock.monotonicMs() + (untilDueMs() > 0 ? 0 : catchUpMs);
-    const isUntested = this.#record.tests.length === 0 && this.#nextAtMs() !== null;
-    this.#isAsked ||= this.#options.testsAtOnce === true && isUntested;
+    if (this.#wantsFirstTest && !hasFull()) await this.#awaitFirstFull(signal);
+    this.#isAsked ||= this.#wantsFirstTest;
     while (!signal.aborted) {
       this.#wake = new AbortController();
       const leftMs = this.#isAsked ? 0 : Math.max(untilDueMs(), notBeforeMs - clock.monotonicMs());
@@ -132,6 +135,16 @@ export class RestoreTester {
       }
       if (!signal.aborted) await this.sync();
     }
+  }
+
+  get #wantsFirstTest(): boolean {
+    return this.#options.testsAtOnce === true && this.#record.tests.length === 0 && this.#nextAtMs() !== null;
+  }
+
+  async #awaitFirstFull(signal: AbortSignal): Promise<void> {
+    const { clock, hasFull } = this.#options;
+    while (!hasFull() && !signal.aborted) await clock.sleep(FIRST_FULL_CHECK_MS, signal);
+    await clock.sleep(FIRST_HASH_MS, signal);
   }
 
   async #test({ schedule, run, runOld }: VerificationOptions, signal: AbortSignal): Promise<void> {

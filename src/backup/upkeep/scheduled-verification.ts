@@ -23,14 +23,22 @@ export interface ArchiveVerification {
   readonly lost: { readonly from: string; readonly to: string } | null;
 }
 
+interface VerifyNewestOptions extends Pick<RestoreOptions, 'work' | 'signal'> {
+  readonly nowMs: number;
+  /** Rejects with a {@link RestoreError} (`no-room`) unless `work` can spare this much. */
+  readonly assertRoom?: (sizeBytes: number) => Promise<void>;
+}
+
 /** Runs a test restore of the latest revision and discards the output. Rejects if the store or the disk fails. */
 export async function verifyNewest(
   stored: Archive,
-  options: Pick<RestoreOptions, 'work' | 'signal'> & { readonly nowMs: number },
+  { assertRoom, ...options }: VerifyNewestOptions,
 ): Promise<ArchiveVerification> {
   const archive = forReading(stored);
   try {
     const plan = await planRestore(archive, { kind: 'head' }, options);
+    await assertRoom?.(plan.fulls[0]?.document.sizeBytes ?? 0);
+
     const report = await testAsRecovery({ ...options, archive, plan });
     const { proofs, passedOver, revision } = report;
     return {

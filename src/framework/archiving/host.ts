@@ -19,6 +19,8 @@ export interface ArchiveHost {
   readonly spare?: SpareHasher | undefined;
   /** Set if a standby reads the sign of life alone, so that a new log segment cannot stand in for it. */
   readonly alwaysSigns?: true;
+  /** Set if nobody else tests an epoch's first backup. For a scheduler, `start` or the recovery does. */
+  readonly testsAtOnce?: true;
   /**
    * Opens the current epoch for writing. Rejects with an `ArchiveError` if the archive is missing or not ours.
    * @param isFirst whether this host has archived nothing in the epoch

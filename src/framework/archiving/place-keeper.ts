@@ -144,7 +144,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
     signal: AbortSignal,
   ): Archiver {
     signal.throwIfAborted();
-    const { access, passes, fulls, spare, pace, clock, ids, log: logger } = this.shared;
+    const { access, passes, fulls, spare, pace, testsAtOnce, clock, ids, log: logger } = this.shared;
     const [{ connect, createSnapshotFile, fullSchedule }, { testRestore, limits }] = [
       access,
       this.place.access,
@@ -154,7 +154,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
       restoredAt === undefined ? undefined : { firstRevision: restoredAt, onFirstFull: fulls.add };
     const from = { members, connect, createSnapshotFile, spare, pace, restored, headStart, admitFull };
     const to = { archive, epoch, generation, fullSchedule, testRestore, limits, ...this.upkeepOf(archive) };
-    this.archiver = startArchiver({ ...from, ...to, ...own, clock, ids, logger }, signal);
+    this.archiver = startArchiver({ ...from, ...to, ...own, testsAtOnce, clock, ids, logger }, signal);
     return this.archiver;
   }
 

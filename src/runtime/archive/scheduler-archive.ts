@@ -145,6 +145,9 @@ function upkeepOf(
   const isCopy = name === 'copy';
   const policy = policyOf(options, isCopy ? 'archiveCopy' : 'archive');
   const ageClock = cautiousClock(clock);
+  // A follower's state directory may share its disk with etcd, which must not find it full.
+  const assertRoom = (sizeBytes: number): Promise<void> =>
+    assertRoomIn(path.join(stateDir, newest), 'a test restore', sizeBytes);
   const [schedule, laterMs] = [scheduleOf(options.archiveVerifySchedule), isCopy ? TEST_LATER_MS : 0];
   const [newest, fulls] = TEST_DIRECTORIES[name];
   return {
@@ -163,7 +166,7 @@ function upkeepOf(
       run: async (archive, signal, rest) =>
         await workIn(
           path.join(stateDir, newest),
-          async (work) => await verifyNewest(archive, { work, nowMs: clock.wallMs(), signal }),
+          async (work) => await verifyNewest(archive, { work, assertRoom, nowMs: clock.wallMs(), signal }),
           rest,
         ),
       runOld: async (archive, signal, rest) =>
@@ -219,13 +222,18 @@ async function workWithRoom<T>(
   use: (work: WorkDirectory) => Promise<T>,
 ): Promise<T> {
   return await workIn(directory, async (work) => {
-    const freeBytes = await freeBytesAt(directory);
-    const neededBytes = sizeBytes + SPARE_BYTES;
-    if (freeBytes >= neededBytes) return await use(work);
-
-    const message = `${purpose} needs ${sizeText(neededBytes)} in --state-dir, but only ${sizeText(freeBytes)} are free`;
-    throw new RestoreError('no-room', message);
+    await assertRoomIn(directory, purpose, sizeBytes);
+    return await use(work);
   });
+}
+
+async function assertRoomIn(directory: string, purpose: string, sizeBytes: number): Promise<void> {
+  const freeBytes = await freeBytesAt(directory);
+  const neededBytes = sizeBytes + SPARE_BYTES;
+  if (freeBytes >= neededBytes) return;
+
+  const message = `${purpose} needs ${sizeText(neededBytes)} in --state-dir, but only ${sizeText(freeBytes)} are free`;
+  throw new RestoreError('no-room', message);
 }
 
 /** Like {@link testRestore}, but a scheduler's disk that is unusable or too small is a result too. */

@@ -28,6 +28,7 @@ export type RunOptions = Partial<
     | 'spool'
     | 'connect'
     | 'testRestore'
+    | 'testsAtOnce'
   >
 > & { readonly store?: ArchiveStore };
 

@@ -8,6 +8,7 @@ import { fullDataKey, segmentKey } from '../../../src/backup/format/object-keys.
 import { type Archive, beginEpoch, type Epoch } from '../../../src/backup/log/archive.ts';
 import { dropFull, type Full, listFulls, takeFull } from '../../../src/backup/log/full.ts';
 import { findLogEnd } from '../../../src/backup/log/log-end.ts';
+import { RestoreError } from '../../../src/backup/restore/restore-error.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import type { RestoreTarget } from '../../../src/backup/restore/restore-target.ts';
 import { restoreBySplice } from '../../../src/backup/restore/splice-restore.ts';
@@ -341,6 +342,15 @@ async function verified({ archive }: Place) {
   expect(work.left()).toEqual([]);
   return result;
 }
+
+test('a verification for which there is no room writes nothing, and has no result', async () => {
+  const { archive } = await archived([]);
+  const work = { ...createMemoryWorkDirectory(), newFile: () => expect.unreachable('a file was created') };
+  const assertRoom = (sizeBytes: number) => Promise.reject(new RestoreError('no-room', `needs ${sizeBytes}`));
+
+  const verifying = verifyNewest(archive, { work, assertRoom, nowMs: 1e15, signal: never });
+  await expect(verifying).rejects.toThrow(/^needs [1-9]\d+$/);
+});
 
 test('verification passes for an intact archive and fails without a full backup', async () => {
   const proof = await proofAt(BASE + 10n);
