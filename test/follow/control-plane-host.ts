@@ -1,8 +1,7 @@
-import { chmodSync, writeFileSync } from 'node:fs';
+import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, type TestContext } from 'vitest';
+import type { TestContext } from 'vitest';
 import { KUBERNETES_DIR, skipWithoutKubernetes } from '../kubernetes/control-plane.ts';
-import { newUser, TOOLCHAINS } from '../manual/new-user.ts';
 import { type Operator, operatorOf } from '../manual/operator.ts';
 import { findProgram, skipWithout } from '../needs.ts';
 import { releaseFrom } from '../operations/releases.ts';
@@ -16,9 +15,8 @@ import {
   toArguments,
   writeKubeadmConfig,
 } from './kubeadm.ts';
+import { BLOCK_MS_MAX, startPageBucket } from './page.ts';
 
-/** One block installs the package. */
-const BLOCK_MS_MAX = 600_000;
 const MANIFESTS = '/etc/kubernetes/manifests';
 
 /** Stands in for the kubelet: runs a program while its manifest exists. systemd then stops it, and runs this again. */
@@ -27,21 +25,36 @@ until [ -e "$manifest" ]; do sleep 1; done
 "$@" &
 while [ -e "$manifest" ] && kill -0 $!; do sleep 1; done`;
 
-/** Boots a host with a real systemd and a fresh clone, on which kubeadm has written /etc/kubernetes. */
+/** Gives the host an /opt and a /usr of its own. In an overlay's upper layer, the device 0:0 hides a file. */
+const WITHOUT_NODE = `mkdir -p /var/opt /var/usr/upper/bin /var/usr/work
+mount --bind /var/opt /opt
+for name in node nodejs npm npx; do mknod /var/usr/upper/bin/$name c 0 0; done
+mount -t overlay -o lowerdir=/usr,upperdir=/var/usr/upper,workdir=/var/usr/work usr /usr
+mount -t tmpfs -o mode=755 bin /usr/local/bin`;
+
+/** Boots a host with a real systemd and no Node.js, on which kubeadm has written /etc/kubernetes. */
 export async function bootControlPlaneHost(
   context: TestContext,
-): Promise<{ operator: Operator; startControlPlane: () => Promise<void> }> {
+): Promise<{ operator: Operator; etcdctl: string; startControlPlane: () => Promise<void> }> {
   skipWithoutKubernetes(context);
-  skipWithout(context, 'git', 'npm', 'kubeadm', 'systemd-analyze');
+  skipWithout(context, 'kubeadm', 'etcdctl', 'systemd-analyze');
   const etcd = releaseFrom(context, 5);
   const directory = temporaryDirectory(context);
   chmodSync(directory, 0o755);
 
+  const home = join(directory, 'home');
+  const tools = join(directory, 'tools');
+  for (const folder of [home, tools]) mkdirSync(folder);
+  // The host cannot see this machine's /opt and /usr/local/bin. Only the control plane has the tools in its PATH.
+  copyFileSync(etcd.path, join(tools, 'etcd'));
+  for (const name of ['etcdctl', 'kubeadm']) copyFileSync(findProgram(name) ?? '', join(tools, name));
+
+  const bucket = await startPageBucket(context);
   const { enter, pathOf } = await bootSystemd(context, directory);
-  const user = await newUser(directory, TOOLCHAINS.at(-1) ?? expect.unreachable());
   const env = {
-    ...user.env,
-    PATH: `${KUBERNETES_DIR}:${user.env['PATH']}`,
+    HOME: home,
+    PATH: `/usr/local/bin:/usr/bin:/bin:${KUBERNETES_DIR}`,
+    AWS_EC2_METADATA_DISABLED: 'true',
     XDG_STATE_HOME: directory,
     KUBECACHEDIR: join(directory, 'kube-cache'),
     KUBECONFIG: '/etc/kubernetes/super-admin.conf',
@@ -52,20 +65,22 @@ export async function bootControlPlaneHost(
   const clientUrl = `https://127.0.0.1:${client}`;
   const peerUrl = `https://127.0.0.1:${peer}`;
   const places = new Map([
+    ...bucket.places,
     ['https://127.0.0.1:2379', clientUrl],
     ['https://10.0.0.1:2380', peerUrl],
     ['backup follow', `backup follow --port ${follower}`],
-    ['"archive":', `"port": ${follower}, "archive":`],
+    // With a second backup location, the unit writes to a directory too.
+    ['"archive":', `"port": ${follower}, "archive-copy": "/mnt/archive", "archive":`],
   ]);
-  const operator = operatorOf({ ...user, enter, env }, places, BLOCK_MS_MAX);
+  const operator = operatorOf({ cwd: home, enter, env }, places, BLOCK_MS_MAX);
+  await operator.run(WITHOUT_NODE);
 
   const config = await writeKubeadmConfig(directory, etcd, { controlPlaneEndpoint: `127.0.0.1:${api}` });
   for (const phase of ['certs all', 'kubeconfig all', 'etcd local', 'control-plane all']) {
-    await operator.run(`'${findProgram('kubeadm')}' init phase ${phase} --config ${config}`);
+    await operator.run(`${tools}/kubeadm init phase ${phase} --config ${config}`);
   }
   await operator.run(`sed -i s/${PLACEHOLDER_ADDRESS}:6443/127.0.0.1:${api}/ /etc/kubernetes/*.conf`);
-  // This user's npm installs into a private prefix.
-  await operator.run(dropIn('etcd-mesos-follower', `Environment=PATH=${env.PATH}`));
+  await operator.run(dropIn('etcd-mesos-follower', 'Environment=AWS_EC2_METADATA_DISABLED=true'));
 
   const pods: Readonly<Record<string, Flags>> = {
     etcd: {
@@ -95,7 +110,7 @@ export async function bootControlPlaneHost(
       const words = toArguments(flags).map((word) => `'${word}'`);
       const unit = [
         '[Service]',
-        `Environment=PATH=${env.PATH}`,
+        `Environment=PATH=${tools}:${env.PATH}`,
         `ExecStart=/bin/sh ${script} ${name} ${words.join(' ')}`,
         'Restart=always',
         'RestartSec=3',
@@ -106,5 +121,5 @@ export async function bootControlPlaneHost(
       await operator.run(`systemctl start ${name}`);
     }
   };
-  return { operator, startControlPlane };
+  return { operator, etcdctl: join(tools, 'etcdctl'), startControlPlane };
 }

@@ -1,24 +1,25 @@
-import { expect, test } from 'vitest';
+import { rmSync } from 'node:fs';
+import { expect, type TestContext, test } from 'vitest';
 import { blocksUnder, type CommandBlock } from '../manual/command-blocks.ts';
-import type { Operator } from '../manual/operator.ts';
-import { until } from '../wait.ts';
+import { newUser, shell, TOOLCHAINS } from '../manual/new-user.ts';
+import { skipWithout } from '../needs.ts';
+import { temporaryDirectory } from '../proxy/proxy-process.ts';
 import { bootControlPlaneHost } from './control-plane-host.ts';
-import { WAIT_MS_MAX } from './server.ts';
+import { awaitSuccess, etcdctlAt, STATUS, under } from './page.ts';
 
-const PKI = '/etc/kubernetes/pki/etcd';
-const ETCDCTL = `etcdctl --endpoints https://127.0.0.1:2379 --cacert ${PKI}/ca.crt --cert ${PKI}/peer.crt --key ${PKI}/peer.key`;
-const STATUS = 'etcd-mesos backup status --config /etc/etcd-backup';
 const COLUMNS =
   '-o custom-columns=:kind,:metadata.name,:metadata.uid,:metadata.deletionTimestamp,:data.password';
 const SHOP = `kubectl -n shop get namespace/shop secret/api deployment/web service/web ${COLUMNS}`;
+const FIND_UNFIT_FILES = "find /opt ! -type l '(' ! -user root -o ! -perm -o=r -o -perm /go=w ')'";
 const SECRET = `kubectl get secret db ${COLUMNS}`;
 
-function under(heading: string): readonly CommandBlock[] {
-  return blocksUnder('docs/any-etcd.md', heading);
-}
+/** Builds the tarball in a fresh clone with Debian's Node.js and a strict umask. Only the two files remain. */
+async function buildTarball(context: TestContext, build: CommandBlock, target: string): Promise<void> {
+  const directory = temporaryDirectory(context);
+  const user = await newUser(directory, TOOLCHAINS[0] ?? expect.unreachable());
 
-async function awaitSuccess(operator: Operator, commands: string): Promise<string> {
-  return await until(commands, WAIT_MS_MAX, () => operator.run(commands));
+  await shell(`umask 077\n${build.commands}cp etcd-mesos-*.tar.gz* '${target}'`, user);
+  rmSync(directory, { recursive: true });
 }
 
 test('the README has the page’s first command', () => {
@@ -27,23 +28,34 @@ test('the README has the page’s first command', () => {
   );
 });
 
-test('the page leads from the install to an undo and a whole restore, under a real Kubernetes', async (context) => {
-  const { operator, startControlPlane } = await bootControlPlaneHost(context);
-  const [install = expect.unreachable(), ...tryOut] = under('Try it');
+test('the page leads from the tarball to an undo and a whole restore, on a host without Node.js', async (context) => {
+  skipWithout(context, 'git', 'npm');
+  const { operator, etcdctl, startControlPlane } = await bootControlPlaneHost(context);
+  const [build = expect.unreachable(), install = expect.unreachable()] = under('Install');
+  await buildTarball(context, build, operator.directory);
   await operator.follow(install);
-  await operator.run('rm -r dist examples node_modules src');
+  expect(await operator.run('for name in node nodejs npm npx; do command -v $name || true; done')).toBe('');
+  expect(await operator.run(FIND_UNFIT_FILES)).toBe('');
+  expect(await operator.run('cd /; etcd-mesos --help')).toMatch(/ \/opt\/etcd-mesos\S*\/docs\b/);
 
   // The Secret is deleted before any follower runs.
   await startControlPlane();
   await awaitSuccess(operator, 'kubectl get serviceaccount default');
   await operator.run('kubectl create secret generic db --from-literal password=yesterday');
   const secret = await operator.run(SECRET);
-  await operator.run(`${ETCDCTL} snapshot save yesterday.db; kubectl delete secret db`);
+  await operator.run(`${etcdctlAt(etcdctl)} snapshot save yesterday.db; kubectl delete secret db`);
 
-  await operator.follow(...tryOut);
+  await operator.follow(...under('Try it'));
   await operator.kill('etcd-mesos backup follow');
   await operator.follow(...under('Run it as a service'));
   expect(await operator.run('systemd-analyze verify etcd-mesos-follower.service')).not.toContain('follower');
+  const program = 'readlink /proc/$(systemctl show --value --property MainPID etcd-mesos-follower)/exe';
+  expect(await operator.run(program)).toMatch(/^\/opt\/etcd-mesos-\S+\/dist\/node-\w+\n$/);
+
+  // As in an upgrade, the link leads to another directory, and the service runs on.
+  await operator.run('mkdir /opt/older; ln -sfn older /opt/etcd-mesos');
+  await operator.follow(install);
+  await operator.run('rmdir /opt/older');
 
   await operator.run(`kubectl create namespace shop
     kubectl -n shop create secret generic api --from-literal password=today
