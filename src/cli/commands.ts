@@ -19,8 +19,8 @@ export interface CommandEntry {
 
 /** The headings of `--help`. Any other command is for daily operation. */
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
-  'Set up:': ['init', 'start', 'check', 'permissions', 'move-in', 'uninstall'],
-  'Inspect:': ['describe', 'status', 'endpoints', 'space', 'debug', 'diagnostics', 'help'],
+  'Set up on Mesos:': ['init', 'start', 'check', 'permissions', 'move-in', 'uninstall'],
+  'Inspect:': ['describe', 'status', 'endpoints', 'space', 'debug', 'diagnostics'],
   'Back up and recover:': ['backup', 'restore', 'recover', 'recovery', 'drill'],
   'Run a process:': ['scheduler', 'proxy', 'run-member', 'local'],
 };

@@ -1,19 +1,25 @@
-import { Command, CommanderError } from 'commander';
+import { type Command, CommanderError } from 'commander';
 import { BUILD_ID, VERSION } from '../base/build.ts';
 import { hideCredentials } from '../base/hide-credentials.ts';
 import { printable } from '../base/printable-text.ts';
 import { markAsError } from '../runtime/log/journal.ts';
-import { packagedFile } from '../runtime/machine/installation.ts';
 import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 import { COMMANDS, DCOS_COMMANDS, groupOf } from './commands.ts';
 import { knownCircumstances, noteCircumstances } from './common/advised-options.ts';
 import { acceptDirectory, applyDirectory } from './common/directory-defaults.ts';
 import { warnOfRepetitions } from './common/repeated-options.ts';
 import { fail, surviveLostOutput } from './fatal-errors.ts';
+import { describePages } from './help/manual-pages.ts';
+import { WrappedCommand } from './help/wrapped-help.ts';
 import { normalizeBooleanFlags } from './switches.ts';
 
 /** `dcos/launcher.sh` passes this as the first argument. */
 const AS_DCOS_SUBCOMMAND = '--as-dcos-subcommand';
+
+const USES = `Runs an etcd cluster on Apache Mesos or DC/OS. Begin with
+  etcd-mesos init --help
+Backs up any etcd, such as that of kubeadm or K3s, and undoes deletions in it. That needs no Mesos. Begin with
+  etcd-mesos backup follow --help`;
 
 process.on('uncaughtException', (error) => void fail(error));
 await main(process.argv.slice(2));
@@ -22,21 +28,17 @@ async function main(args: readonly string[]): Promise<void> {
   const isDcos = args[0] === AS_DCOS_SUBCOMMAND;
   const words = isDcos ? args.slice(1) : args;
   const entries = isDcos ? DCOS_COMMANDS : COMMANDS;
-  const program = new Command('etcd-mesos')
-    .description('Runs an etcd cluster on Apache Mesos and DC/OS.')
+  const program = new WrappedCommand('etcd-mesos')
+    .description(USES)
     .version(
       `etcd-mesos ${VERSION} (build ${BUILD_ID}, node ${process.version})`,
       '-V, --version',
       'Show the version',
     )
     .helpOption('-h, --help', 'Show this help')
-    .commandsGroup(groupOf('help'))
     .helpCommand('help [command]', 'Show help for a command')
-    .addHelpText(
-      'after',
-      '\nTo put back deleted keys, such as a Kubernetes namespace, see backup undo --help.',
-    )
-    .addHelpText('afterAll', whereThePagesAre)
+    .addHelpText('after', '\nTo bring back deleted keys or Kubernetes objects, see backup undo --help.')
+    .addHelpText('afterAll', ({ command }) => describePages(command))
     .exitOverride()
     .hook('preAction', (_, command) => applyDirectory(command))
     .hook('preAction', (_, command) =>
@@ -99,9 +101,4 @@ function withoutPasswords(error: string, words: readonly string[]): string {
     text = text.replaceAll(value, () => hideCredentials(value));
   }
   return text;
-}
-
-function whereThePagesAre(): string {
-  const guide = packagedFile('docs/install.md');
-  return guide === undefined ? '' : `\nThe pages in docs/ are installed. Begin with\n  ${guide}`;
 }

@@ -17,7 +17,7 @@ Takes the scheduler's options from flags, the environment and --config, which ma
 also be an options file of the DC/OS package. Nothing is contacted, so --master
 is not needed. The result depends on --framework-name, --principal,
 --service-account-file, --role, --pre-reserved-role, --group-role, --user and
---storage. Details: docs/authentication.md
+--storage.
 
 Examples:
   etcd-mesos permissions --user etcd --format master-acls

@@ -1,5 +1,7 @@
 import { Command } from 'commander';
 import { COMMANDS } from '../../src/cli/commands.ts';
+import { acceptDirectory } from '../../src/cli/common/directory-defaults.ts';
+import { WrappedCommand } from '../../src/cli/help/wrapped-help.ts';
 
 /** Every command that can be run, by its words, such as `pod restart`. */
 export async function allCommands(): Promise<ReadonlyMap<string, Command>> {
@@ -15,4 +17,32 @@ export async function allCommands(): Promise<ReadonlyMap<string, Command>> {
     add(name, command);
   }
   return found;
+}
+
+/** The program with all its commands loaded, and with their `--config`. It throws where it would exit. */
+export async function loadProgram(): Promise<Command> {
+  const program = new WrappedCommand('etcd-mesos').exitOverride();
+  for (const { name, summary, load } of COMMANDS) {
+    const command = program.command(name).description(summary);
+    (await load()).register(command);
+    acceptDirectory(command);
+  }
+  return program;
+}
+
+export function descendantsOf(command: Command): readonly Command[] {
+  return command.commands.flatMap((inner) => [inner, ...descendantsOf(inner)]);
+}
+
+/** Returns what `--help` prints in a terminal of this width. */
+export function helpOf(command: Command, columns = 80): string {
+  let text = '';
+  command.configureOutput({
+    getOutHelpWidth: () => columns,
+    writeOut: (part) => {
+      text += part;
+    },
+  });
+  command.outputHelp();
+  return text;
 }

@@ -26,7 +26,7 @@ describe('help', () => {
   test('lists all scheduler options', async () => {
     const { code, stdout } = await runCli(['scheduler', '--help']);
     expect(code).toBe(0);
-    for (const spec of OPTION_KEYS.map(optionSpec)) expect(stdout).toContain(`--${spec.name} <`);
+    for (const spec of OPTION_KEYS.map(optionSpec)) expect(stdout).toContain(`\n  --${spec.name} `);
   });
 
   test.for([

@@ -1,11 +1,15 @@
-import { Command, Help, type Option } from 'commander';
+import { type Command, Help, type Option } from 'commander';
 import { COMMANDS, groupOf } from '../../src/cli/commands.ts';
-import { acceptDirectory } from '../../src/cli/common/directory-defaults.ts';
 import { pathOf } from '../../src/cli/common/directory-uses.ts';
+import { listPages } from '../../src/cli/help/manual-pages.ts';
+import { helpOf, loadProgram } from './all-commands.ts';
 
 const help = new Help();
 /** An option that so many commands have is explained once. */
 const SHARED_BY_MIN = 10;
+const PAGE_COLUMNS = 110;
+/** Such a usage line says no more than the heading and the tables. */
+const PLAIN_USAGE = /^\[options\]( \[command\])?$/;
 
 const HEAD = `# Commands
 
@@ -18,18 +22,16 @@ finds the scheduler, the API token, the archive and the archive's key there.`;
 
 /** Renders `docs/reference/commands.md`. */
 export async function renderCommandReference(): Promise<string> {
-  const program = new Command('etcd-mesos');
-  for (const { name, summary, load } of COMMANDS) {
-    const command = program.command(name).description(summary);
-    (await load()).register(command);
-    acceptDirectory(command);
-  }
+  const program = await loadProgram();
   const commands = descendantsOf(program);
   const shared = sharedRows(commands);
   const groups = [...new Set(COMMANDS.map(({ name }) => groupOf(name)))];
   const overview = groups.flatMap((group) => {
     const inGroup = program.commands.filter((command) => groupOf(command.name()) === group);
-    return table(group.replace(':', '').toLowerCase(), inGroup.map(commandRow));
+    return table(
+      group.replace(':', '').replace(/^./, (first) => first.toLowerCase()),
+      inGroup.map(commandRow),
+    );
   });
   const sections = commands.flatMap((command) => sectionOf(command, shared));
   return `${[HEAD, ...overview, '## Shared options', ...table('option', shared), ...sections].join('\n\n')}\n`;
@@ -61,40 +63,43 @@ function sectionOf(command: Command, shared: readonly string[]): readonly string
   const sharedNames = optionsOf(command)
     .filter((option) => shared.includes(optionRow(option)))
     .map(({ long }) => `\`${long}\``);
+  const subcommands = subcommandsOf(command).map(commandLink);
   const argumentRows = help
     .visibleArguments(command)
     .map((argument) => row(`\`${argument.name()}\``, help.argumentDescription(argument)));
   return [
     `${path.includes(' ') ? '###' : '##'} ${path}`,
-    `${command.description()}.`,
-    codeBlock(help.commandUsage(command)),
-    ...table('command', subcommandsOf(command).map(commandRow)),
+    `${command.description()}.${linkPages(command)}`,
+    ...(PLAIN_USAGE.test(command.usage()) ? [] : [codeBlock(help.commandUsage(command))]),
+    ...(subcommands.length === 0 ? [] : [`Subcommands: ${subcommands.join(', ')}.`]),
     ...table('argument', argumentRows),
     ...table('option', ownRows),
     ...(sharedNames.length === 0 ? [] : [`[Shared options](#shared-options): ${sharedNames.join(', ')}.`]),
-    ...(path === 'scheduler' ? ['See the [options of the scheduler](options.md).'] : notesOf(command)),
+    ...notesOf(command),
   ];
+}
+
+/** Leaves out the pages that the section above has named. */
+function linkPages(command: Command): string {
+  const pages = listPages(command);
+  const isInherited = command.parent !== null && pages === listPages(command.parent);
+  return isInherited ? '' : ` See ${pages.map(markdownOf).join(' and ')}.`;
 }
 
 /** Returns the paragraphs that `--help` prints after the options. An indented line is an example. */
 function notesOf(command: Command): readonly string[] {
-  let text = '';
-  command.configureHelp({ formatHelp: () => '' }).configureOutput({
-    writeOut: (part) => {
-      text += part;
-    },
-  });
-  command.outputHelp();
+  const text = helpOf(command.configureHelp({ formatHelp: () => '' }), PAGE_COLUMNS);
   return (text.match(/(?:^ .*\n)+|(?:^\S.*\n)+/gm) ?? []).map((part) =>
     part.startsWith(' ') ? codeBlock(part.replaceAll(/^ {2}/gm, '').trimEnd()) : markdownOf(part.trimEnd()),
   );
 }
 
-function commandRow(command: Command): string {
+function commandLink(command: Command): string {
   const path = pathOf(command);
-  return row(`[\`${path}\`](#${path.replaceAll(' ', '-')})`, command.description());
+  return `[\`${command.name()}\`](#${path.replaceAll(' ', '-')})`;
 }
 
+const commandRow = (command: Command): string => row(commandLink(command), command.description());
 const optionRow = (option: Option): string => row(`\`${option.flags}\``, help.optionDescription(option));
 const row = (name: string, meaning: string): string => `| ${name} | ${markdownOf(meaning)} |`;
 const codeBlock = (text: string): string => `\`\`\`text\n${text}\n\`\`\``;

@@ -6,7 +6,7 @@ import { addPackageUpdate } from '../../src/cli/dcos/package-update.ts';
 import { OPTION_KEYS, optionSpec } from '../../src/protocol/options/options.ts';
 import { parse, readProject } from '../tidy/project-files.ts';
 
-/** Flags that our messages mention but that belong to etcd, etcdctl, kube-apiserver, kubectl, dcos, tar, zstd or Mesos. */
+/** Flags in our messages that belong to etcd, etcdctl, kube-apiserver, kubectl, dcos, systemctl, tar, zstd or Mesos. */
 const OTHER_OPTIONS = [
   '--agent_ping_timeout',
   '--all-namespaces',
@@ -29,6 +29,7 @@ const OTHER_OPTIONS = [
   '--no-same-owner',
   '--no-same-permissions',
   '--no-switch_user',
+  '--now',
   '--output',
   '--trusted-ca-file',
   '--wipe',

@@ -6,6 +6,7 @@ import { URL_EXAMPLES } from '../../protocol/stores/store-kinds.ts';
 import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { integerParser, parserOf } from '../common/option-values.ts';
+import { SHARED_HEADINGS } from '../help/headings.ts';
 
 export interface ArchiveFlags extends ArchiveLocation {
   readonly json?: true;
@@ -16,6 +17,7 @@ export function addArchiveOptions(command: Command, { isOptional = false } = {})
   return addAccessOptions(
     command.addOption(
       new Option('--archive <location>', `Directory or ${URL_EXAMPLES} of the archive`)
+        .helpGroup(SHARED_HEADINGS.archive)
         .env('ETCD_MESOS_ARCHIVE')
         .argParser(parserOf(archiveLocationKind))
         .makeOptionMandatory(!isOptional),
@@ -29,9 +31,10 @@ export function addAccessOptions(command: Command): Command {
 }
 
 export function addPlaceOptions(command: Command, place: 'archive' | 'copy'): Command {
-  for (const { name, kind, placeholder, namesServer, ...texts } of PLACE_OPTIONS) {
+  for (const { name, scheme, kind, placeholder, namesServer, ...texts } of PLACE_OPTIONS) {
     const flag = `--${place === 'copy' ? 'to-' : ''}${name}${placeholder === undefined ? '' : ` <${placeholder}>`}`;
     const option = new Option(flag, texts[place].command ?? `Like --${name}, for the copy`);
+    option.helpGroup(SHARED_HEADINGS[place === 'copy' ? 'copy' : (scheme ?? 'archive')]);
     command.addOption(option.required && namesServer !== true ? option.argParser(parserOf(kind)) : option);
   }
   return command;

@@ -1,17 +1,11 @@
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import { FOLLOWER_FILE, FOLLOWER_TABLE } from '../../protocol/options/follower-options.ts';
-import { defaultOf, isRequired, type OptionSpec } from '../../protocol/options/option-spec.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
 import { configOption } from '../common/directory-defaults.ts';
+import { addFollowerExample } from '../help/follower-examples.ts';
+import { createOptions, describeVariables } from '../help/table-options.ts';
 
-const HELP = `
-Every option can also be set in the environment, such as ETCD_MESOS_ARCHIVE for
---archive. Flags override these variables, which override ${FOLLOWER_FILE}.
-etcdctl's variables count last.
-
-Example:
-  etcd-mesos backup follow --endpoints https://127.0.0.1:2379 \\
-    --cacert ca.crt --cert client.crt --key client.key --archive s3://bucket/etcd`;
+const HELP = `\n${describeVariables(FOLLOWER_FILE)} etcdctl's variables count last.`;
 
 export function registerFollow(command: Command): void {
   const follow = command
@@ -19,20 +13,12 @@ export function registerFollow(command: Command): void {
     .description('Back up every write of an etcd that already runs, without Mesos')
     .addOption(configOption(`Directory with ${FOLLOWER_FILE}, whose keys are the names of these options`));
 
-  for (const spec of Object.values(FOLLOWER_TABLE.specs)) follow.addOption(createOption(spec));
-  follow.addHelpText('after', HELP).action(() => run(follow));
-}
+  // Commander only collects the texts, because a value may also come from the environment or the file.
+  const collect = (text: string, earlier: readonly string[] = []) => [...earlier, text];
+  for (const option of createOptions(Object.values(FOLLOWER_TABLE.specs)))
+    follow.addOption(option.argParser(collect));
 
-/** It only collects the texts, because the value may also come from the environment or the file. */
-function createOption(spec: OptionSpec<unknown>): Option {
-  const { name, kind, about, aliases } = spec;
-  const facts = [about, isRequired(spec) ? 'Required.' : `Default: ${defaultOf(spec)}.`];
-  for (const alias of aliases) facts.push(`Environment: ${alias.name}.`);
-
-  const value = kind.whenAlone === undefined ? `<${kind.name.toLowerCase()}>` : '[boolean]';
-  return new Option(`--${name} ${value}`, facts.join(' ')).argParser(
-    (text, earlier: readonly string[] = []) => [...earlier, text],
-  );
+  addFollowerExample(follow.addHelpText('after', HELP), 'follow').action(() => run(follow));
 }
 
 async function run(command: Command): Promise<void> {

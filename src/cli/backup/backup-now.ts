@@ -13,7 +13,7 @@ import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
 import { printLine } from '../common/output.ts';
 import { forReader } from '../common/reader.ts';
-import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
+import { addQueryOptions, connect, mentionFollower, type QueryFlags } from '../common/scheduler-flags.ts';
 import { addOperationOptions, type OperationFlags } from '../operations/operation.ts';
 import { acrossRestart } from '../operations/scheduler-restart.ts';
 import { archiveLines } from '../status/archive-lines.ts';
@@ -28,10 +28,10 @@ export function registerSchedulerCommands(command: Command): void {
     .command('now')
     .description('Take a full backup now, and verify it')
     .option('--reason <text>', 'A comment that is stored with the backup', parseReason);
-  addOperationOptions(now, { waits: true })
+  mentionFollower(addOperationOptions(now, { waits: true }))
     .addHelpText('after', '\nExit code: 0 if the backup was taken and verified, 1 if not.')
     .action(takeNow);
-  addQueryOptions(command.command('status'))
+  mentionFollower(addQueryOptions(command.command('status')))
     .description('Show the archive’s state, lag and warnings')
     .addHelpText(
       'after',

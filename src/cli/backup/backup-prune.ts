@@ -70,7 +70,7 @@ export function registerPrune(command: Command): void {
       'after',
       `
 The newest revision always stays restorable, and the archive's rule and pins
-hold. By default, all that the scheduler is set to keep is kept too, whether the
+hold. By default, all that the scheduler or backup follower is set to keep is kept too, whether the
 archive, --config or the environment says so.`,
     )
     .action(prune);

@@ -20,8 +20,14 @@ import { progressOn } from './progress.ts';
 
 /** Registers `etcd-mesos backup`. Most subcommands open the archive directly, without a scheduler or Mesos. */
 export function register(command: Command): void {
-  registerSchedulerCommands(command);
+  command.commandsGroup('Back up:');
   if (dcosMode() === null) registerFollow(command);
+  registerSchedulerCommands(command);
+
+  command.commandsGroup('Find and undo changes:');
+  registerHistory(command);
+
+  command.commandsGroup('Inspect the archive:');
   addArchiveOptions(command.command('list'))
     .description('List the full backups, and the revisions that can be restored')
     .option('--all', 'Look for missing segments in the whole log, however many requests that takes')
@@ -45,6 +51,8 @@ export function register(command: Command): void {
     .option('--etcdutl <program>', 'etcdutl or etcdctl binary to use with --start; default: search PATH')
     .addHelpText('after', '\nExit code: 1 if problems are found, otherwise 0.')
     .action(verify);
+
+  command.commandsGroup('Maintain the archive:');
   addArchiveOptions(command.command('synthesize'))
     .description('Build a new full backup offline from the latest full backup and the log')
     .option('--epoch <number>', 'Epoch to back up; default: the newest', parseEpoch)
@@ -53,7 +61,6 @@ export function register(command: Command): void {
   registerPins(command);
   registerPrune(command);
   registerCopy(command);
-  registerHistory(command);
 }
 
 interface SynthesizeFlags extends ArchiveFlags {

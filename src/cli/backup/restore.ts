@@ -10,6 +10,8 @@ import type {
 import { dcosMode } from '../common/dcos-mode.ts';
 import { parseNonEmpty, parsePath } from '../common/option-values.ts';
 import { printNote, printResult } from '../common/output.ts';
+import { addFollowerExample } from '../help/follower-examples.ts';
+import { SHARED_HEADINGS } from '../help/headings.ts';
 import { type ApprovalFlags, addApprovalOptions } from '../recovery/approval.ts';
 import { type ArchiveFlags, addArchiveOptions, MOMENT, parseEpoch, parseMoment } from './archive-flags.ts';
 import { progressOn } from './progress.ts';
@@ -38,7 +40,8 @@ interface Flags extends ArchiveFlags, ApprovalFlags {
 /** The default number of hashes to check. It is limited because each check scans the database once or twice. */
 const HASHES_MAX = 16;
 
-const CLUSTER_OPTIONS = 'Restoring the running cluster:';
+const CLUSTER_HEADING = 'Restoring a running cluster on Mesos:';
+const CLUSTER_HEADINGS: readonly string[] = [CLUSTER_HEADING, SHARED_HEADINGS.scheduler];
 const SHARED_OPTIONS = ['to', 'epoch', 'json', 'config'];
 
 /** Registers `etcd-mesos restore`. Only `--into-cluster` needs a scheduler. */
@@ -56,22 +59,29 @@ export function register(command: Command): void {
         .argParser(parsePath),
     )
     .option('--data-dir <directory>', 'Write a data directory for etcd', parsePath)
-    .option('--name <name>', 'With --data-dir: name of the member', parseNonEmpty, 'default')
+    .option(
+      '--raise-by <number>',
+      'Add this number to the restored revision, so that clients never see revisions go backwards',
+      parseRaise,
+    )
+    .optionsGroup('With --data-dir:')
+    .option('--name <name>', 'Name of the member', parseNonEmpty, 'default')
     .option(
       '--initial-cluster <members>',
-      'With --data-dir: same as the etcd flag; default: only this member',
+      'Same as the etcd flag; default: only this member',
       parseInitialCluster,
     )
     .option(
       '--initial-cluster-token <token>',
-      'With --data-dir: same as the etcd flag; default: for several members, one that stands for the restored data, otherwise "etcd-cluster"',
+      'Same as the etcd flag; default: for several members, one that stands for the restored data, otherwise "etcd-cluster"',
     )
     .option(
       '--initial-advertise-peer-urls <urls>',
-      'With --data-dir: same as the etcd flag',
+      'Same as the etcd flag',
       parsePeerUrls,
       'http://localhost:2380',
     )
+    .optionsGroup('Files, methods and checks:')
     .option(
       '--owner <user[:group]>',
       'Owner of the restored files; default: the owner of their parent directory',
@@ -96,16 +106,11 @@ export function register(command: Command): void {
         .default('auto'),
     )
     .option('--etcd <program>', 'etcd binary for the replay method; default: search PATH')
-    .option(
-      '--raise-by <number>',
-      'Add this number to the restored revision, so that clients never see revisions go backwards',
-      parseRaise,
-    )
     .option('--all-hashes', `Check every recorded hash instead of a sample of ${HASHES_MAX}`)
     .option('--accept-mismatch', 'Keep the restored data even if a hash does not match')
-    .optionsGroup(CLUSTER_OPTIONS)
+    .optionsGroup(CLUSTER_HEADING)
     .option('--into-cluster', 'Restore the cluster to the --to target from the scheduler’s archive');
-  addApprovalOptions(command)
+  addFollowerExample(addApprovalOptions(command), 'restore')
     .addHelpText(
       'after',
       `
@@ -164,7 +169,7 @@ function checkOptions(command: Command, { intoCluster }: Flags): void {
   const misplaced = given.findLast(
     (option) =>
       !SHARED_OPTIONS.includes(option.name()) &&
-      (option.helpGroupHeading === CLUSTER_OPTIONS) !== (intoCluster === true),
+      CLUSTER_HEADINGS.includes(option.helpGroupHeading ?? '') !== (intoCluster === true),
   )?.long;
   if (intoCluster !== true) {
     if (misplaced !== undefined) command.error(`error: ${misplaced} needs --into-cluster`);

@@ -2,6 +2,7 @@ import { statSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { describeError } from '../../base/errors.ts';
 import { hideCredentials } from '../../base/hide-credentials.ts';
+import { OPTION_HEADINGS } from '../../protocol/options/option-headings.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { noteCircumstances } from './advised-options.ts';
 import { dcosMode } from './dcos-mode.ts';
@@ -34,7 +35,7 @@ export function acceptDirectory(command: Command): void {
   const isGroup = command.commands.length > 0 && command.options.length === 0;
   if (isGroup || typeof useOf(command) === 'string') return;
   const option = configOption('The configuration directory, which supplies the options that you omit');
-  command.addOption(option.helpGroup('Options:'));
+  command.addOption(option.helpGroup(OPTION_HEADINGS.usual));
   // Commander asks for mandatory options before any hook runs.
   const waiveArchive = (): void => void optionOf(command, 'archive')?.makeOptionMandatory(false);
   command.on('option:config', waiveArchive);

@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { baseOf, parseHttpAddress } from '../../base/http-address.ts';
 import type { Message } from '../../base/message.ts';
 import type { SchedulerClient, SchedulerClientOptions } from '../../runtime/http/scheduler-client.ts';
+import { addGroup, SHARED_HEADINGS } from '../help/headings.ts';
 import { knownCircumstances, noteCircumstances } from './advised-options.ts';
 import { dcosMode } from './dcos-mode.ts';
 import { parsePath } from './option-values.ts';
@@ -49,7 +50,23 @@ export function addQueryOptions(command: Command): Command {
 
 /** Adds the options of {@link ConnectionFlags}. Every command that talks to the scheduler has them. */
 export function addConnectionOptions(command: Command): Command {
-  return command.addOption(schedulerOption()).addOption(tokenFileOption());
+  return addGroup(command, SHARED_HEADINGS.scheduler, () =>
+    command.addOption(schedulerOption()).addOption(tokenFileOption()),
+  );
+}
+
+/** Rewords the options of {@link addConnectionOptions} for a command that a backup follower answers too. */
+export function mentionFollower(command: Command): Command {
+  if (dcosMode() !== null) return command;
+
+  for (const option of command.options) {
+    if (option.helpGroupHeading === SHARED_HEADINGS.scheduler) option.helpGroup(SHARED_HEADINGS.archiver);
+    if (option.name() === 'scheduler') {
+      option.description = 'Address of its API';
+      option.defaultValueDescription = `${option.defaultValue}, or else a backup follower on this host`;
+    }
+  }
+  return command;
 }
 
 function schedulerOption(): Option {
@@ -78,11 +95,8 @@ function tokenFileOption(): Option {
 }
 
 /** The `--etcd-password-file` option, for commands that write to the running cluster. */
-export function etcdPasswordOption(): Option {
-  return new Option(
-    '--etcd-password-file <file>',
-    'File with root’s password, if the running cluster has authentication but no TLS',
-  ).argParser(parsePath);
+export function etcdPasswordOption(description: string): Option {
+  return new Option('--etcd-password-file <file>', description).argParser(parsePath);
 }
 
 /** Call this once in a command, because the token file may be a pipe. */

@@ -2,7 +2,7 @@ import { renderPart } from '../../assessment/advice.ts';
 import { isHighlight, type StatusLine, withoutTones } from '../../assessment/phrase.ts';
 import { listParts, type Message } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
-import { wrap } from '../../protocol/options/option-help.ts';
+import { wrap } from '../../base/wrap.ts';
 import { paintPhrase } from '../status/paint-phrase.ts';
 import type { Paint } from './colours.ts';
 import { currentReader, forReader } from './reader.ts';

@@ -65,7 +65,7 @@ export function becomeSubcommand(
     });
   }
   const suggestion = new RegExp(
-    `(?<![\\w/-])etcd-mesos(?= (${entries.map(({ name }) => name).join('|')})\\b)`,
+    `(?<![\\w/-])etcd-mesos(?=\\s+(${entries.map(({ name }) => name).join('|')})\\b)`,
     'g',
   );
   const findService = async (): Promise<DcosService> => {

@@ -17,6 +17,7 @@ import { parseClusterSize, parsePath } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
 import { addConnectionOptions, connect, etcdPasswordOption } from '../common/scheduler-flags.ts';
 import { textOf } from '../common/text-layout.ts';
+import { SHARED_HEADINGS } from '../help/headings.ts';
 import { INTERRUPTED } from '../operations/operation.ts';
 import { renderDrillReport } from './drill-report.ts';
 import { createDrillScreen, type DrillScreen } from './drill-screen.ts';
@@ -50,20 +51,23 @@ export function registerRun(command: Command): void {
     .argument('<name...>', `Drills from \`drill list\`, or ${ALL}`)
     .option('--live', 'Break the running cluster instead, in ways that cannot lose data')
     .option('--yes', 'Do not ask before breaking the running cluster')
-    .addOption(etcdPasswordOption())
+    .addOption(
+      etcdPasswordOption('File with root’s password, if the running cluster has authentication but no TLS'),
+    )
     .option('--max-pause <duration>', 'Fail if writes stop for longer, such as 5s', parseLimit)
     .option(
       '--max-loss <duration>',
       'Fail if the writes of a longer period are lost; 0 allows none',
       parseLimit,
-    )
+    );
+  addArchiveOptions(command, { isOptional: true })
+    .optionsGroup('The drill cluster:')
     .option(
       '--snapshot <file>',
       'Fill the drill cluster from a snapshot; default: the cluster’s archive',
       parsePath,
     )
-    .option('--empty', 'Start the drill cluster without data');
-  addArchiveOptions(command, { isOptional: true })
+    .option('--empty', 'Start the drill cluster without data')
     .option(
       '--size <count>',
       'Number of members in the drill cluster; default: as in your cluster, or 3',
@@ -76,7 +80,11 @@ export function registerRun(command: Command): void {
       parsePath,
     );
   addConnectionOptions(command)
-    .addOption(new Option('--no-scheduler', 'Ask no scheduler for settings, and keep no history'))
+    .addOption(
+      new Option('--no-scheduler', 'Ask no scheduler for settings, and keep no history').helpGroup(
+        SHARED_HEADINGS.scheduler,
+      ),
+    )
     .addHelpText('after', EXIT_CODES)
     .action(run);
 }

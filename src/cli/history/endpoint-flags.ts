@@ -2,6 +2,8 @@ import { type Command, Option } from 'commander';
 import { ETCD_ACCESS_OPTIONS, type EtcdAccessOptions } from '../../protocol/options/etcd-access-options.ts';
 import type { OptionSpec } from '../../protocol/options/option-spec.ts';
 import { parserOf } from '../common/option-values.ts';
+import { etcdPasswordOption } from '../common/scheduler-flags.ts';
+import { addGroup, SHARED_HEADINGS } from '../help/headings.ts';
 
 /*
  * The options with which an undo leaves the scheduler out. Many shells have etcdctl's variables for one cluster or
@@ -15,9 +17,14 @@ export type EndpointFlags = {
 const { endpoints, cacert, cert, key, etcdUser } = ETCD_ACCESS_OPTIONS;
 
 export function addEndpointOptions(command: Command): Command {
+  addGroup(command, SHARED_HEADINGS.etcd, () => addAccess(command));
+  return command.hook('preAction', () => checkTyped(command));
+}
+
+function addAccess(command: Command): void {
   command.option(
     '--endpoints <urls>',
-    'Write to the etcd at these addresses, without a scheduler',
+    'Write to the etcd at these addresses. With a backup follower, this is required',
     parserOf(endpoints.kind),
   );
   for (const { name, about, kind, aliases } of [cacert, cert, key]) {
@@ -35,7 +42,11 @@ export function addEndpointOptions(command: Command): Command {
       return parserOf(etcdUser.kind)(text);
     },
   );
-  return command.hook('preAction', () => checkTyped(command));
+  command.addOption(
+    etcdPasswordOption(
+      'File with the password of --etcd-user. Without --endpoints: that of root, for a cluster with users but no TLS',
+    ),
+  );
 }
 
 function checkTyped(command: Command): void {

@@ -7,7 +7,9 @@ import { isNamespaced, type ObjectName, parseObjectName } from '../../undo/kuber
 import { addArchiveOptions, MOMENT, parseEpoch, parseMoment, WORK_DIR } from '../backup/archive-flags.ts';
 import { parseNonEmpty, parsePath, parserOf } from '../common/option-values.ts';
 import { forReader } from '../common/reader.ts';
-import { addConnectionOptions, etcdPasswordOption } from '../common/scheduler-flags.ts';
+import { addConnectionOptions } from '../common/scheduler-flags.ts';
+import { addFollowerExample } from '../help/follower-examples.ts';
+import { addGroup, SHARED_HEADINGS } from '../help/headings.ts';
 import { addEndpointOptions } from './endpoint-flags.ts';
 import {
   FORMATS,
@@ -22,7 +24,7 @@ const VALUES = 'Show the values too. They may be secrets';
 
 /** Registers `backup log`, `get`, `diff` and `undo`. */
 export function registerHistory(backup: Command): void {
-  const log = addScope(backup.command('log'), 'default: all keys')
+  const log = addFollowerExample(addScope(backup.command('log'), 'default: all keys'), 'log')
     .description('List the changes between two moments')
     .option(
       '--from <moment>',
@@ -38,6 +40,7 @@ export function registerHistory(backup: Command): void {
     .action(async (key: Buffer | undefined, flags: LogFlags) => {
       await (await import('./log.ts')).printLog(scopeOf(log, key, flags) ?? everything(flags), flags);
     });
+  registerUndo(addSnapshot(addWorkDir(addScope(backup.command('undo')))));
   const get = addSnapshot(addWorkDir(addScope(backup.command('get'))))
     .description('Print keys as they were at some moment, as etcdctl get does')
     .option('--at <moment>', MOMENT, parseMoment, 'head');
@@ -60,7 +63,6 @@ export function registerHistory(backup: Command): void {
         flags,
       );
     });
-  registerUndo(addSnapshot(addWorkDir(addScope(backup.command('undo')))));
 }
 
 /** Adds the options of {@link FormatFlags}, except `--json`. */
@@ -91,13 +93,6 @@ function registerUndo(undo: Command): void {
       'The revision or time, such as "10m ago", whose keys come back. Optional with --snapshot',
       parseMoment,
     )
-    .option('--cascade', 'Also select the Kubernetes objects that depend on the selected ones')
-    .option('--overwrite', 'Also revert keys that have changed since')
-    .option('--prune', 'Also delete keys that were created since')
-    .option(
-      '--include-expired',
-      'Also put back keys whose lease has expired or was revoked. They get no lease',
-    )
     .option('--until <moment>', 'Undo only the changes up to this moment', parseMoment)
     .addOption(
       new Option(
@@ -105,19 +100,28 @@ function registerUndo(undo: Command): void {
         'Select only the keys whose deletion began between --to and --until, each as it was at that moment',
       ).conflicts('prune'),
     )
-    .option(
-      '--apiserver-has-key <names>',
-      'Encryption keys that kube-apiserver can read although no object uses them, such as aescbc:v1:key1',
-      parseKeyNames,
-    )
     .option('--list', 'Name every key in the preview')
     .addOption(new Option('--dry-run', 'Show the preview, and change nothing').conflicts('yes'))
     .option('--yes', 'Do not ask for confirmation');
+  addGroup(undo, 'Changing more:', () =>
+    undo
+      .option('--cascade', 'Also select the Kubernetes objects that depend on the selected ones')
+      .option('--overwrite', 'Also revert keys that have changed since')
+      .option('--prune', 'Also delete keys that were created since')
+      .option(
+        '--include-expired',
+        'Also put back keys whose lease has expired or was revoked. They get no lease',
+      )
+      .option(
+        '--apiserver-has-key <names>',
+        'Encryption keys that kube-apiserver can read although no object uses them, such as aescbc:v1:key1',
+        parseKeyNames,
+      ),
+  );
   undo.on('option:snapshot', () => {
     if (undo.getOptionValue('to') === undefined) undo.setOptionValueWithSource('to', 'head', 'implied');
   });
-  addEndpointOptions(addConnectionOptions(undo))
-    .addOption(etcdPasswordOption())
+  addFollowerExample(addEndpointOptions(addConnectionOptions(undo)), 'undo')
     .addHelpText(
       'after',
       '\nExit code: 0 on success, 1 if the undo is refused, declined or unfinished, or if an object is left out as harmful, stays marked for deletion or is deleted again, 2 for invalid input.',
@@ -137,12 +141,23 @@ function registerUndo(undo: Command): void {
 }
 
 function addScope(command: Command, otherwise?: string): Command {
-  return addArchiveOptions(command)
-    .argument(
-      '[key]',
-      ['One key, or with --prefix the start of the keys', otherwise ?? []].flat().join('; '),
-      parseKey,
-    )
+  addArchiveOptions(command).argument(
+    '[key]',
+    ['One key, or with --prefix the start of the keys', otherwise ?? []].flat().join('; '),
+    parseKey,
+  );
+  addGroup(command, 'Selecting keys:', () => addSelectors(command));
+  return addGroup(command, SHARED_HEADINGS.archive, () =>
+    command.option(
+      '--epoch <number>',
+      'Epoch to read; default: the newest, or for a time, the epoch at that time',
+      parseEpoch,
+    ),
+  );
+}
+
+function addSelectors(command: Command): void {
+  command
     .option('--prefix [prefix]', 'Select the keys that start with this, or with <key>', parseKey)
     .addOption(
       new Option('--namespace <name>', 'Select a Kubernetes namespace and its objects')
@@ -161,11 +176,6 @@ function addScope(command: Command, otherwise?: string): Command {
       '--etcd-prefix <prefix>',
       'The --etcd-prefix of kube-apiserver; default: found in the archive',
       parseEtcdPrefix,
-    )
-    .option(
-      '--epoch <number>',
-      'Epoch to read; default: the newest, or for a time, the epoch at that time',
-      parseEpoch,
     );
 }
 
@@ -177,7 +187,8 @@ function addSnapshot(command: Command): Command {
     'Read this snapshot file or URL in place of an archive (plain, gzip, zstd or zip)',
   )
     .argParser(parserOf({ ...snapshotLocationKind, accepts }))
-    .conflicts(['epoch', 'until', 'beforeDeletion']);
+    .conflicts(['epoch', 'until', 'beforeDeletion'])
+    .helpGroup(SHARED_HEADINGS.archive);
 
   command.on('option:snapshot', () => {
     command.options.find(({ long }) => long === '--archive')?.makeOptionMandatory(false);
@@ -189,7 +200,9 @@ function addSnapshot(command: Command): Command {
 }
 
 const addWorkDir = (command: Command): Command =>
-  command.option('--work-dir <directory>', WORK_DIR, parsePath);
+  addGroup(command, SHARED_HEADINGS.archive, () =>
+    command.option('--work-dir <directory>', WORK_DIR, parsePath),
+  );
 
 const everything = ({ etcdPrefix }: HistoryFlags): GivenScope => ({ kind: 'prefix', text: '', etcdPrefix });
 

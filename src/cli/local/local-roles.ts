@@ -68,6 +68,8 @@ function registerMaster(command: Command): void {
       integerParser(1, 1000),
       3,
     )
+    .addOption(logLevel())
+    .optionsGroup('Several masters:')
     .option('--zk <url>', 'ZooKeeper address for leader election among masters', parseZooKeeper)
     .addOption(
       durationOption(
@@ -77,13 +79,13 @@ function registerMaster(command: Command): void {
       ),
     )
     .option('--registry-dir <path>', 'Directory that all masters share; needs --zk')
+    .optionsGroup('Authentication:')
     .option('--credentials <path>', 'File with principals and secrets, in mesos-master format')
     .option('--tokens <path>', 'File with a token and its principal on each line')
     .option('--authenticate-http-frameworks', 'Require schedulers to authenticate')
     .option('--authenticate-http-readonly', 'Require authentication to read /state, /slaves and /tasks')
     .option('--authenticate-http-readwrite', 'Require authentication for the operator API')
     .option('--acls <path>', 'File with access rules, in mesos-master format')
-    .addOption(logLevel())
     .action(async (flags: MasterFlags) => {
       if ((flags.zk === undefined) !== (flags.registryDir === undefined)) {
         command.error('error: --zk and --registry-dir must be used together');
@@ -149,6 +151,8 @@ function registerAgent(command: Command): void {
       integerParser(1, 65_535),
       5051,
     )
+    .addOption(logLevel())
+    .optionsGroup('What the agent offers:')
     .option('--cpus <number>', 'CPUs to offer', parseAmount, 4)
     .option('--mem <MiB>', 'Memory to offer', parseAmount, 4096)
     .option('--disk <MiB>', 'Disk space to offer', parseAmount, 10_240)
@@ -164,7 +168,6 @@ function registerAgent(command: Command): void {
         'volume/sandbox_path',
       ]),
     )
-    .addOption(logLevel())
     .action(async (flags: AgentFlags) => {
       const { runLocalAgent } = await import('../../runtime/trial/local-roles.ts');
       await runLocalAgent({

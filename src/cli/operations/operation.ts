@@ -30,9 +30,7 @@ export function addWaitOptions(command: Command, { waits }: { readonly waits: bo
   const wait = new Option('--wait', 'Wait for the operation to finish, and show progress').hideHelp(waits);
   return command
     .addOption(waits ? wait.default(true) : wait)
-    .addOption(
-      new Option('--no-wait', 'Return as soon as the scheduler accepts the request').hideHelp(!waits),
-    );
+    .addOption(new Option('--no-wait', 'Return as soon as the request is accepted').hideHelp(!waits));
 }
 
 /** The result of an operation, or `null` while the operation is in progress. */

@@ -4,6 +4,7 @@ import { baseOf, hostPort, isLoopback, parseHttpAddress } from '../../base/http-
 import { defaultStatusPort } from '../../protocol/api/proxy-status.ts';
 import { type Endpoint, urlOf } from '../../protocol/launch.ts';
 import { MOVE_KEYS } from '../../protocol/options/move-options.ts';
+import { OPTION_HEADINGS } from '../../protocol/options/option-headings.ts';
 import {
   credentialKind,
   hostKind,
@@ -11,7 +12,7 @@ import {
   splitList,
   textKind,
 } from '../../protocol/options/option-kinds.ts';
-import { OPTIONS, optionSpec } from '../../protocol/options/options.ts';
+import { OPTIONS, optionSpec, variableOf } from '../../protocol/options/options.ts';
 import type { MoveOptions } from '../../runtime/http/old-etcd.ts';
 import type { LogLevel } from '../../runtime/log/logger.ts';
 import type { ListenAddress } from '../../runtime/proxy/client-listeners.ts';
@@ -65,13 +66,24 @@ export const parseGroup: (text: string) => string = parserOf(
   textKind(/^\w[\w.-]{0,63}$/, 'the name or the number of a group'),
 );
 
+function option<T>(flags: string, about: string, parse: (text: string, earlier?: T) => T): Option {
+  return new Option(flags, about).argParser(parse);
+}
+
+function group(heading: string, options: readonly Option[]): readonly Option[] {
+  return options.map((one) => one.helpGroup(heading));
+}
+
 export function proxyOptions(environment: Environment): readonly Option[] {
-  const option = <T>(flags: string, about: string, parse: (text: string, earlier?: T) => T): Option => {
-    const made = new Option(flags, about).argParser(parse);
-    const variable = `ETCD_MESOS_${made.name().toUpperCase().replaceAll('-', '_')}`;
+  const options = createOptions().map((one) => {
+    const variable = variableOf(one.name());
     // Ignore an empty variable, because deployment templates leave the variables of unset options empty.
-    return (environment[variable] ?? '') === '' ? made : made.env(variable);
-  };
+    return (environment[variable] ?? '') === '' ? one : one.env(variable);
+  });
+  return [...options, ...RETIRED.map((flags) => new Option(`--${flags}`).hideHelp())];
+}
+
+function createOptions(): readonly Option[] {
   return [
     option(
       '--framework-name <name>',
@@ -83,26 +95,10 @@ export function proxyOptions(environment: Environment): readonly Option[] {
       `Mesos masters, or their zk:// address (default: ${DEFAULT_MASTER}, unless --scheduler or --discovery-srv is set)`,
       parserOf(mastersKind),
     ),
-    option('--scheduler <urls>', 'Addresses of the schedulers’ API', growingListOf(parseScheduler)),
-    option(
-      '--discovery-srv <domain>',
-      'Domain of the SRV records (default with --master: <framework-name>.mesos)',
-      parseDomain,
-    ),
-    option(
-      '--dns-servers <addresses>',
-      'DNS servers for the SRV records (default: those of the system)',
-      growingListOf(parseDnsServer),
-    ),
     option(
       '--listen-client-urls <urls>',
       'Where etcd clients connect, such as unix:///run/etcd.sock (default: http://127.0.0.1:2379)',
       listOf((text) => (/^unix:/i.test(text) ? parseSocketUrl(text) : parseListenUrl(text))),
-    ),
-    option(
-      '--socket-group <group>',
-      'Group that may use the Unix sockets (default: only the proxy’s user and root may)',
-      parseGroup,
     ),
     option(
       '--proxy-token-file <path>',
@@ -110,51 +106,77 @@ export function proxyOptions(environment: Environment): readonly Option[] {
       parsePath,
     ),
     option(
-      '--listen-metrics-urls <url>',
-      'One address for /livez, /readyz, /metrics and the status (default: 127.0.0.1, the first client port plus 2)',
-      parseStatusUrl,
-    ),
-    option(
       '--data-dir <path>',
       'Directory that stores the last known member list and the certificate (default: ~/.local/state/etcd-mesos)',
       parsePath,
     ),
-    option(
-      '--zone <name>',
-      'Prefer members in this zone (default: the zone of a member on this host)',
-      parserOf(textKind(/^.{1,256}$/, 'up to 256 characters')),
+    ...group('Other ways to find the members:', [
+      option('--scheduler <urls>', 'Addresses of the schedulers’ API', growingListOf(parseScheduler)),
+      option(
+        '--discovery-srv <domain>',
+        'Domain of the SRV records (default with --master: <framework-name>.mesos)',
+        parseDomain,
+      ),
+      option(
+        '--dns-servers <addresses>',
+        'DNS servers for the SRV records (default: those of the system)',
+        growingListOf(parseDnsServer),
+      ),
+    ]),
+    ...group('Clients:', [
+      option(
+        '--socket-group <group>',
+        'Group that may use the Unix sockets (default: only the proxy’s user and root may)',
+        parseGroup,
+      ),
+      option(
+        '--zone <name>',
+        'Prefer members in this zone (default: the zone of a member on this host)',
+        parserOf(textKind(/^.{1,256}$/, 'up to 256 characters')),
+      ),
+      option(
+        '--max-connections <count>',
+        'Maximum number of client connections',
+        integerParser(1, 1_000_000),
+      ).default(20_000),
+      option(
+        '--allow-origins <origins>',
+        'Web pages that may use etcd, such as https://admin.example, or * for all (default: none)',
+        listOf(parseOrigin),
+      ),
+    ]),
+    ...group('Metrics and the log:', [
+      option(
+        '--listen-metrics-urls <url>',
+        'One address for /livez, /readyz, /metrics and the status (default: 127.0.0.1, the first client port plus 2)',
+        parseStatusUrl,
+      ),
+      option(
+        '--log-level <level>',
+        'debug, info, warn, error or silent',
+        parserOf(OPTIONS.logLevel.kind),
+      ).default('info'),
+    ]),
+    ...group(OPTION_HEADINGS.mesos, [
+      option(
+        '--principal <name>',
+        'The proxy’s own Mesos principal, if reading from the master needs one',
+        parserOf(OPTIONS.principal.kind),
+      ),
+      option('--secret-file <path>', 'File with the secret of that principal', parsePath),
+      option(
+        '--service-account-file <path>',
+        'File with the proxy’s own DC/OS service account',
+        parserOf(credentialKind),
+      ),
+      option('--master-ca-file <path>', 'CA certificates for HTTPS connections to the masters', parsePath),
+    ]),
+    ...group(
+      OPTION_HEADINGS.move,
+      MOVE_KEYS.map(optionSpec).map(({ name, kind, about }) =>
+        option(`--${name} <${kind.name.toLowerCase()}>`, about, parserOf(kind)),
+      ),
     ),
-    option(
-      '--max-connections <count>',
-      'Maximum number of client connections',
-      integerParser(1, 1_000_000),
-    ).default(20_000),
-    option(
-      '--allow-origins <origins>',
-      'Web pages that may use etcd, such as https://admin.example, or * for all (default: none)',
-      listOf(parseOrigin),
-    ),
-    option(
-      '--principal <name>',
-      'The proxy’s own Mesos principal, if reading from the master needs one',
-      parserOf(OPTIONS.principal.kind),
-    ),
-    option('--secret-file <path>', 'File with the secret of that principal', parsePath),
-    option(
-      '--service-account-file <path>',
-      'File with the proxy’s own DC/OS service account',
-      parserOf(credentialKind),
-    ),
-    option('--master-ca-file <path>', 'CA certificates for HTTPS connections to the masters', parsePath),
-    ...MOVE_KEYS.map(optionSpec).map(({ name, kind, about }) =>
-      option(`--${name} <${kind.name.toLowerCase()}>`, about, parserOf(kind)),
-    ),
-    option(
-      '--log-level <level>',
-      'debug, info, warn, error or silent',
-      parserOf(OPTIONS.logLevel.kind),
-    ).default('info'),
-    ...RETIRED.map((flags) => new Option(`--${flags}`).hideHelp()),
   ];
 }
 

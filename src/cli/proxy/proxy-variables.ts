@@ -15,7 +15,9 @@ export function findMisspeltVariables(
   options: readonly Option[],
   environment: Readonly<Record<string, string | undefined>>,
 ): readonly string[] {
-  const specs = options.map((one) => option({ name: one.name(), kind: anyText, about: one.description }));
+  const specs = options.map((one) =>
+    option({ name: one.name(), group: 'usual', kind: anyText, about: one.description }),
+  );
   const table: OptionTable = {
     command: 'proxy',
     specs: Object.fromEntries(specs.map((spec) => [spec.name, spec])),

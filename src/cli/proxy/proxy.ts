@@ -6,7 +6,7 @@ import { findMisspeltVariables } from './proxy-variables.ts';
 
 const HELP = `
 Every option can also be set in the environment, such as
-ETCD_MESOS_FRAMEWORK_NAME for --framework-name. Details: docs/proxy.md
+ETCD_MESOS_FRAMEWORK_NAME for --framework-name.
 
 Example:
   etcd-mesos proxy --framework-name etcd --master zk://10.0.0.1:2181/mesos

@@ -41,7 +41,7 @@ function parseHazards(text: string, others: readonly string[] = []): readonly st
 }
 
 export function register(command: Command): void {
-  command.addHelpText('after', '\nThe scheduler and the proxies need --move-from. Details: docs/migrate.md');
+  command.addHelpText('after', '\nThe scheduler and the proxies need --move-from.');
   addQueryOptions(command.command('rehearse'))
     .description('Run the new cluster on the old one’s data, discard it, and show what a cut-over would cost')
     .option(...ACCEPT, parseHazards)

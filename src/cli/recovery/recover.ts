@@ -44,7 +44,7 @@ const RECOVER_PATH = '/v1/recover';
 
 const HELP = `
 Shows the state of each member and what each choice keeps, then asks.
-Nothing changes unless you answer yes. Details: docs/recovery.md
+Nothing changes unless you answer yes.
 
 Exit code: 0 if the cluster is serving again, 1 if you decline, if there is
 nothing to recover, or if the recovery fails.`;

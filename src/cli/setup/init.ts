@@ -17,6 +17,7 @@ import { readOptionTable } from '../../protocol/options/option-reader.ts';
 import { givenOptions, throwIfAny } from '../../protocol/options/option-sources.ts';
 import { SCHEDULER_TABLE } from '../../protocol/options/option-table.ts';
 import { type GivenOptions, OPTIONS, type OptionKey, optionSpec } from '../../protocol/options/options.ts';
+import { URL_EXAMPLES } from '../../protocol/stores/store-kinds.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
 import { renderSetupCheck } from '../check.ts';
@@ -24,6 +25,7 @@ import { paintFor } from '../common/colours.ts';
 import { configOption } from '../common/directory-defaults.ts';
 import { integerParser, parsePath, parserOf } from '../common/option-values.ts';
 import { printLine } from '../common/output.ts';
+import { showOptions } from '../help/table-options.ts';
 import { DEFAULT_LISTEN, parseGroup } from '../proxy/proxy-flags.ts';
 
 interface Flags extends Facts, ProxyAccess {
@@ -39,14 +41,20 @@ const WHO_CONNECTS =
   'Who may use the proxy: root, the name of a group, or loopback for every user of its host';
 
 const HELP = `
-Every option of the scheduler is accepted too, and replaces init's choice. It
-needs --master (except on DC/OS) and --archive, and asks in a terminal if they
-are missing. Files that options name are copied. Details: docs/install.md
+In a terminal, it asks for --config, --master and --archive if they are missing.
+Every option in scheduler --help is accepted too, and replaces init's choice.
+Files that options name are copied.
 
 Example:
-  etcd-mesos init --config ~/etcd --master 10.0.0.1:5050 --archive /mnt/archive`;
+  etcd-mesos init --config ~/etcd --master 10.0.0.1:5050 --archive /mnt/archive
+  etcd-mesos start --config ~/etcd`;
 
 export function register(command: Command): void {
+  showOptions(command, [
+    new Option('--master <urls>', 'The Mesos masters, or their zk:// address. Not needed on DC/OS'),
+    new Option('--archive <location>', `Where backups are stored: a directory, or ${URL_EXAMPLES}`),
+  ]);
+
   command
     .usage('[options] [scheduler options]')
     .addOption(configOption('The configuration directory to create'))
@@ -59,13 +67,14 @@ export function register(command: Command): void {
         .argParser(parserOf(OPTIONS.quotaBytes.kind))
         .default(2 * 1024 ** 3, '2GiB'),
     )
+    .option('--no-check', 'Write the directory without checking Mesos, the backups and etcd')
+    .optionsGroup('Who may use the proxy:')
     .option('--socket-group <group>', 'A group that may use the proxy’s socket, besides root', parseGroup)
     .addOption(
       new Option('--loopback [port]', 'Let the proxy also listen on 127.0.0.1, for every user of its host')
         .argParser(integerParser(LOOPBACK_PORT_MIN, LOOPBACK_PORT_MAX))
         .preset(String(DEFAULT_LISTEN.port)),
     )
-    .option('--no-check', 'Write the directory without checking Mesos, the backups and etcd')
     .allowUnknownOption()
     .allowExcessArguments()
     .addHelpText('after', HELP)

@@ -32,7 +32,7 @@ const HELP = `
 Compares the directory with what is installed, and restarts only what differs.
 Then it waits until the cluster serves, and takes its first backup. Under systemd
 it needs root, and also starts a proxy. Given only the folder proxy, it starts
-only that. Run it again after you change the directory. Details: docs/start.md
+only that. Run it again after you change the directory.
 
 After a lost site (docs/lost-site.md):
   etcd-mesos start --config ~/etcd --master 10.1.0.1:5050 --bootstrap=restore`;
@@ -41,13 +41,14 @@ export function register(command: Command): void {
   command
     .addOption(configOption('The configuration directory that init wrote').makeOptionMandatory())
     .addOption(new Option('--dry-run', 'Print the plan, and change nothing').conflicts('rehearseInto'))
-    .option('--master <urls>', 'The Mesos masters of a new site', parserOf(OPTIONS.masterUrls.kind))
     .option(
       '--marathon <url>',
       'Marathon’s address, if it runs the scheduler',
       parserOf(urlKind(['http', 'https'])),
     )
     .option('--replace-service', 'Replace a service of this name that seems to be another cluster’s')
+    .optionsGroup('After a lost site:')
+    .option('--master <urls>', 'The Mesos masters of a new site', parserOf(OPTIONS.masterUrls.kind))
     .option('--yes', 'With --bootstrap=restore or --rehearse-into: recover without asking');
   const passedOn = [...ONE_START_KEYS, 'rehearseInto' as const]
     .map(optionSpec)

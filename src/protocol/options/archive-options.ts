@@ -63,6 +63,7 @@ const scheduleKind: OptionKind<string> = {
 export const ARCHIVE_OPTIONS = {
   archive: option({
     name: 'archive',
+    group: 'usual',
     kind: archiveLocationKind,
     whenAbsent: 'no backups',
     about:
@@ -71,6 +72,7 @@ export const ARCHIVE_OPTIONS = {
   }),
   archiveGivenUp: option({
     name: 'archive-given-up',
+    group: 'archive',
     kind: textKind(/^[A-Za-z0-9-]{1,100}$/, 'the ID of an archive'),
     whenAbsent: 'the scheduler refuses to replace a lost archive with a new one',
     about:
@@ -79,6 +81,7 @@ export const ARCHIVE_OPTIONS = {
   }),
   rehearseInto: option({
     name: 'rehearse-into',
+    group: 'start',
     kind: directoryKind,
     whenAbsent: 'a restored cluster takes over both backup locations',
     about:
@@ -87,6 +90,7 @@ export const ARCHIVE_OPTIONS = {
   }),
   takeOverEpoch: option({
     name: 'take-over-epoch',
+    group: 'archive',
     kind: integerKind(1, 99_999_999),
     whenAbsent: 'a restore first watches the backups, and asks if their cluster still writes',
     about:
@@ -94,6 +98,7 @@ export const ARCHIVE_OPTIONS = {
   }),
   restoreWithNewCa: option({
     name: 'restore-with-new-ca',
+    group: 'start',
     kind: switchKind,
     initial: 'false',
     about:
@@ -102,6 +107,7 @@ export const ARCHIVE_OPTIONS = {
   }),
   archiveFormat: option({
     name: 'archive-format',
+    group: 'archive',
     kind: oneOfNumbersKind([1, 2, 3]),
     whenAbsent:
       'a new archive gets format 3 in S3 and 2 in a directory, and an existing one keeps its format',
@@ -112,6 +118,7 @@ export const ARCHIVE_OPTIONS = {
   ...placeRows('archive'),
   archiveSegmentIntervalMs: option({
     name: 'archive-segment-interval',
+    group: 'archive',
     kind: durationKind(0, MINUTE_MS),
     otherwise: '25ms for a directory, 1s for S3',
     about:
@@ -121,12 +128,14 @@ export const ARCHIVE_OPTIONS = {
   }),
   archiveFullSchedule: option({
     name: 'archive-full-schedule',
+    group: 'backups',
     kind: scheduleKind,
     initial: '17 3 * * *',
     about: 'Schedule for regular full backups. Additional full backups are taken as needed.',
   }),
   archiveFullAfterBytes: option({
     name: 'archive-full-after',
+    group: 'backups',
     kind: sizeKind('B', MIB, 1024 * GIB),
     initial: GIB,
     about:
@@ -135,6 +144,7 @@ export const ARCHIVE_OPTIONS = {
   }),
   archiveProofIntervalMs: option({
     name: 'archive-proof-interval',
+    group: 'archive',
     kind: durationKind(SECOND_MS, DAY_MS),
     initial: 5 * MINUTE_MS,
     about:
@@ -143,6 +153,7 @@ export const ARCHIVE_OPTIONS = {
   }),
   archiveVerifySchedule: option({
     name: 'archive-verify-schedule',
+    group: 'backups',
     kind: scheduleKind,
     initial: '47 4 * * 0',
     about:
@@ -151,6 +162,7 @@ export const ARCHIVE_OPTIONS = {
   }),
   archiveSpoolBytes: option({
     name: 'archive-spool-size',
+    group: 'archive',
     kind: sizeKind('B', MIB, 1024 * GIB),
     initial: GIB,
     about:
@@ -159,12 +171,14 @@ export const ARCHIVE_OPTIONS = {
   }),
   archiveKeepFulls: option({
     name: 'archive-keep-fulls',
+    group: 'backups',
     kind: integerKind(1, 10_000),
     initial: 7,
     about: 'Minimum number of full backups to keep, along with the revision log that follows them.',
   }),
   archiveKeepMs: option({
     name: 'archive-keep',
+    group: 'backups',
     kind: durationKind(HOUR_MS),
     initial: 30 * DAY_MS,
     about:
@@ -173,6 +187,7 @@ export const ARCHIVE_OPTIONS = {
   }),
   archiveKeepThinned: option({
     name: 'archive-keep-thinned',
+    group: 'backups',
     kind: thinningKind,
     whenAbsent: 'the rule that the archive has, if any',
     about:
@@ -181,6 +196,7 @@ export const ARCHIVE_OPTIONS = {
   }),
   archiveCopy: option({
     name: 'archive-copy',
+    group: 'copy',
     kind: archiveLocationKind,
     whenAbsent: 'there is no second backup location',
     about:
@@ -190,6 +206,7 @@ export const ARCHIVE_OPTIONS = {
   ...placeRows('archiveCopy'),
   archiveCopyKeepMs: option({
     name: 'archive-copy-keep',
+    group: 'copy',
     kind: durationKind(HOUR_MS),
     whenAbsent: 'as far as from the archive',
     about: 'How far back you can restore from the second backup location.',

@@ -9,6 +9,7 @@ const IMAGE =
 export const ARTIFACT_OPTIONS = {
   artifact: option({
     name: 'artifact',
+    group: 'programs',
     holds: 'release',
     kind: choiceKind(['serve', 'checkout']),
     initial: 'serve',
@@ -20,6 +21,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   artifactImage: option({
     name: 'artifact-image',
+    group: 'programs',
     holds: 'release',
     kind: textKind(IMAGE, 'the name of a container image, such as registry.example/etcd-mesos:0.8.0'),
     whenAbsent: 'members run from a tarball',
@@ -30,6 +32,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   containerizer: option({
     name: 'containerizer',
+    group: 'programs',
     kind: choiceKind(['mesos', 'docker']),
     initial: 'mesos',
     about:
@@ -39,6 +42,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   artifactUri: option({
     name: 'artifact-uri',
+    group: 'programs',
     holds: 'release',
     kind: urlKind(['http', 'https', 'file', 'hdfs']),
     whenAbsent: 'the scheduler serves the tarball',
@@ -47,6 +51,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   artifactSha256: option({
     name: 'artifact-sha256',
+    group: 'programs',
     holds: 'release',
     kind: textKind(/^[0-9a-f]{64}$/, 'a SHA-256 as 64 lower-case hexadecimal digits'),
     whenAbsent: 'computed from the file that the scheduler serves',
@@ -55,6 +60,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   artifactEtcdVersion: option({
     name: 'artifact-etcd-version',
+    group: 'programs',
     holds: 'release',
     kind: textKind(/^3\.\d+\.\d+([-+.][0-9A-Za-z.-]+)?$/, 'an etcd version, such as 3.5.30'),
     whenAbsent: 'read from the tarball that the scheduler serves',
@@ -65,6 +71,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   allowUntestedEtcd: option({
     name: 'allow-untested-etcd',
+    group: 'programs',
     kind: switchKind,
     initial: 'false',
     about:
@@ -73,6 +80,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   artifactFile: option({
     name: 'artifact-file',
+    group: 'programs',
     holds: 'release',
     kind: pathKind,
     whenAbsent: 'the scheduler builds the tarball',
@@ -81,6 +89,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   etcdBinary: option({
     name: 'etcd-binary',
+    group: 'programs',
     holds: 'release',
     kind: pathKind,
     whenAbsent: '`etcd` in PATH',
@@ -90,6 +99,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   etcdctlBinary: option({
     name: 'etcdctl-binary',
+    group: 'programs',
     holds: 'release',
     kind: pathKind,
     whenAbsent: '`etcdctl` next to the etcd binary, or else in PATH',

@@ -46,6 +46,7 @@ const userKind: OptionKind<string> = {
 export const ETCD_ACCESS_OPTIONS = {
   endpoints: option({
     name: 'endpoints',
+    group: 'usual',
     kind: endpointsKind,
     about:
       'Client addresses of etcd 3.4 or later. One without a scheme uses TLS if --cacert or --cert is set.',
@@ -53,6 +54,7 @@ export const ETCD_ACCESS_OPTIONS = {
   }),
   cacert: option({
     name: 'cacert',
+    group: 'usual',
     kind: pathKind,
     whenAbsent: 'the system’s CAs',
     about: 'PEM file with the CA of the etcd at --endpoints.',
@@ -60,6 +62,7 @@ export const ETCD_ACCESS_OPTIONS = {
   }),
   cert: option({
     name: 'cert',
+    group: 'usual',
     kind: pathKind,
     whenAbsent: 'etcd asks for no certificate',
     about: 'PEM file with a client certificate for the etcd at --endpoints.',
@@ -67,6 +70,7 @@ export const ETCD_ACCESS_OPTIONS = {
   }),
   key: option({
     name: 'key',
+    group: 'usual',
     kind: pathKind,
     whenAbsent: 'the key is in --cert',
     about: 'PEM file with the key of --cert, without a passphrase.',
@@ -74,6 +78,7 @@ export const ETCD_ACCESS_OPTIONS = {
   }),
   etcdUser: option({
     name: 'etcd-user',
+    group: 'login',
     kind: userKind,
     whenAbsent: 'root',
     about: 'The user of etcd whose password is in --etcd-password-file. It needs the role root.',

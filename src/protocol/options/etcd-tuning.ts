@@ -8,6 +8,7 @@ import { key, option, variable2019 } from './option-spec.ts';
 export const ETCD_SETTINGS = {
   heartbeatIntervalMs: option({
     name: 'heartbeat-interval',
+    group: 'etcd',
     kind: durationKind(10, 5 * SECOND_MS, 'ms'),
     initial: 100,
     about: 'Interval between leader heartbeats. Set it to about the longest round-trip time between members.',
@@ -19,6 +20,7 @@ export const ETCD_SETTINGS = {
   }),
   electionTimeoutMs: option({
     name: 'election-timeout',
+    group: 'etcd',
     kind: durationKind(50, 50 * SECOND_MS, 'ms'),
     initial: 1000,
     about:
@@ -28,6 +30,7 @@ export const ETCD_SETTINGS = {
   }),
   snapshotCount: option({
     name: 'snapshot-count',
+    group: 'etcd',
     kind: integerKind(10, 1_000_000),
     initial: 10_000,
     about: 'Number of raft entries between two snapshots.',
@@ -36,6 +39,7 @@ export const ETCD_SETTINGS = {
   }),
   quotaBytes: option({
     name: 'quota-backend-bytes',
+    group: 'etcd',
     kind: sizeKind('B', 16 * 1024 ** 2, 64 * 1024 ** 3),
     otherwise: 'the smallest of 2GiB, (--disk minus write-ahead log space) / 3, and (--mem minus 192MiB) * 8',
     about: 'Database size at which etcd stops accepting writes (NOSPACE).',
@@ -48,6 +52,7 @@ export const ETCD_TUNING = {
   ...ETCD_SETTINGS,
   etcdFlags: option({
     name: 'etcd-flags',
+    group: 'etcd',
     kind: etcdFlagsKind,
     whenAbsent: 'none',
     about:
@@ -57,6 +62,7 @@ export const ETCD_TUNING = {
   }),
   autoCompactionRetentionMs: option({
     name: 'auto-compaction-retention',
+    group: 'etcd',
     kind: durationKind(0, undefined, 'h'),
     initial: 0,
     about:
@@ -66,12 +72,14 @@ export const ETCD_TUNING = {
   }),
   compactKeepRevisions: option({
     name: 'compact-keep',
+    group: 'etcd',
     kind: integerKind(0, 1_000_000_000),
     initial: 10_000,
     about: 'Number of recent revisions to keep when compacting after a NOSPACE alarm, if that frees enough.',
   }),
   defragmentThreshold: option({
     name: 'defragment-threshold',
+    group: 'etcd',
     kind: integerKind(0, 90),
     initial: 0,
     about:
@@ -80,6 +88,7 @@ export const ETCD_TUNING = {
   }),
   defragmentWindow: option({
     name: 'defragment-window',
+    group: 'etcd',
     kind: dailyWindowKind,
     whenAbsent: 'any time',
     about: 'Time of day at which --defragment-threshold applies.',

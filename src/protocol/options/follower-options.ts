@@ -25,6 +25,7 @@ const FOLLOWER_OPTIONS = {
   ...UPKEEP_OPTIONS,
   archive: option({
     name: 'archive',
+    group: 'usual',
     kind: archiveLocationKind,
     about: `Where backups are stored: a directory, or ${URL_EXAMPLES}. Each cluster needs its own archive.`,
   }),

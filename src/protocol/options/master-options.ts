@@ -7,6 +7,7 @@ const WORD = /^[^\s]{1,200}$/;
 export const MASTER_OPTIONS = {
   masterUrls: option({
     name: 'master',
+    group: 'usual',
     kind: mastersKind,
     about:
       'Addresses of the Mesos masters. The scheduler follows redirects to the leading master. To look ' +
@@ -15,6 +16,7 @@ export const MASTER_OPTIONS = {
   }),
   masterTimeoutMs: option({
     name: 'master-timeout',
+    group: 'mesos',
     kind: durationKind(0, DAY_MS),
     initial: 30 * SECOND_MS,
     about:
@@ -23,6 +25,7 @@ export const MASTER_OPTIONS = {
   }),
   principal: option({
     name: 'principal',
+    group: 'mesos',
     holds: 'credential',
     kind: textKind(WORD, 'text without spaces'),
     whenAbsent: 'the service account if there is one, else <framework-name>-principal',
@@ -37,6 +40,7 @@ export const MASTER_OPTIONS = {
   }),
   secretFile: option({
     name: 'secret-file',
+    group: 'mesos',
     holds: 'credential',
     kind: pathKind,
     whenAbsent: 'the scheduler does not authenticate',
@@ -45,6 +49,7 @@ export const MASTER_OPTIONS = {
   }),
   serviceAccount: option({
     name: 'service-account-file',
+    group: 'mesos',
     holds: 'credential',
     kind: credentialKind,
     whenAbsent: 'no service account',
@@ -55,6 +60,7 @@ export const MASTER_OPTIONS = {
   }),
   masterCaFile: option({
     name: 'master-ca-file',
+    group: 'mesos',
     holds: 'credential',
     kind: pathKind,
     whenAbsent: 'only the system’s CAs are trusted',

@@ -25,6 +25,7 @@ const oldUrlsKind: OptionKind<readonly string[]> = {
 export const MOVE_OPTIONS = {
   moveFrom: option({
     name: 'move-from',
+    group: 'move',
     kind: oldUrlsKind,
     whenAbsent: 'a new cluster starts at once',
     about:
@@ -33,6 +34,7 @@ export const MOVE_OPTIONS = {
   }),
   moveFromCaFile: option({
     name: 'move-from-ca-file',
+    group: 'move',
     holds: 'credential',
     kind: pathKind,
     whenAbsent: 'the public CAs',
@@ -40,6 +42,7 @@ export const MOVE_OPTIONS = {
   }),
   moveFromCertificateFile: option({
     name: 'move-from-certificate-file',
+    group: 'move',
     holds: 'credential',
     kind: pathKind,
     whenAbsent: 'that etcd asks for no certificate',
@@ -47,6 +50,7 @@ export const MOVE_OPTIONS = {
   }),
   moveFromKeyFile: option({
     name: 'move-from-key-file',
+    group: 'move',
     holds: 'credential',
     kind: pathKind,
     whenAbsent: 'the key is in --move-from-certificate-file',

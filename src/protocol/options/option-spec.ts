@@ -1,8 +1,11 @@
+import type { OptionGroup } from './option-headings.ts';
 import type { OptionKind } from './option-kinds.ts';
 
 export interface OptionSpec<T> {
   /** The flag name without the leading dashes. It is also the key in the options file. */
   readonly name: string;
+  /** Where `--help` lists the option. */
+  readonly group: OptionGroup;
   readonly kind: OptionKind<T>;
   /** The default value, or `null` if there is no fixed default (see {@link otherwise}). */
   readonly initial: T | null;
@@ -77,7 +80,7 @@ function alias(source: OptionAlias['in'], name: string, reading?: AliasReading):
   return reading === undefined ? { in: source, name } : { in: source, name, reading };
 }
 
-type OptionRow<T> = Pick<OptionSpec<T>, 'name' | 'kind' | 'about' | 'holds'> & {
+type OptionRow<T> = Pick<OptionSpec<T>, 'name' | 'group' | 'kind' | 'about' | 'holds'> & {
   /** Only an option that reaches the members, or that is fixed, has to say this. Default: `restart`. */
   readonly changes?: Changes;
   readonly aliases?: readonly OptionAlias[];

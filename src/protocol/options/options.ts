@@ -31,13 +31,14 @@ const ROLE = /^(?!\*$|\.\.?$|-|\/)(?!.*\/\/)(?!.*\/$)[^\s\\]{1,200}$/;
 /**
  * All scheduler options. The flags, environment variables, keys of the options file, help text and
  * `docs/reference/options.md` are all derived from this table. `option-sources.ts` reads the values, and
- * `option-rules.ts` checks them for conflicts. The options are kept in one long table because the help text lists them
+ * `option-rules.ts` checks them for conflicts. The options are kept in one long table because the reference lists them
  * in this order.
  */
 export const OPTIONS = {
   ...MASTER_OPTIONS,
   frameworkName: option({
     name: 'framework-name',
+    group: 'usual',
     kind: textKind(
       /^(?!.*__)(?!.*([^./]\/?){64})\/?[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?(\/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)*$/,
       'letters, digits, dots, dashes and single underscores, optionally with folders, such as etcd or /team/etcd; ' +
@@ -57,6 +58,7 @@ export const OPTIONS = {
   }),
   size: option({
     name: 'cluster-size',
+    group: 'usual',
     kind: oneOfNumbersKind(CLUSTER_SIZES),
     whenAbsent: `${DEFAULT_CLUSTER_SIZE} for a new cluster; an existing cluster keeps its size`,
     about:
@@ -66,6 +68,7 @@ export const OPTIONS = {
   }),
   role: option({
     name: 'role',
+    group: 'mesos',
     kind: textKind(ROLE, 'a Mesos role other than *, with no spaces, leading dash or empty path segments'),
     otherwise: '--group-role if it is set, else <framework-name>-role',
     about: 'Mesos role for the members’ reservations.',
@@ -74,6 +77,7 @@ export const OPTIONS = {
   }),
   preReservedRole: option({
     name: 'pre-reserved-role',
+    group: 'mesos',
     kind: textKind(ROLE, 'a Mesos role other than *, with no spaces, leading dash or empty path segments'),
     whenAbsent: 'members can run on any agent',
     about:
@@ -84,6 +88,7 @@ export const OPTIONS = {
   }),
   groupRole: option({
     name: 'group-role',
+    group: 'mesos',
     kind: textKind(/^[^\s]{1,200}$/, 'a Mesos role'),
     whenAbsent: 'none',
     about:
@@ -94,6 +99,7 @@ export const OPTIONS = {
   }),
   enforceGroupRole: option({
     name: 'enforce-group-role',
+    group: 'mesos',
     kind: switchKind,
     initial: 'false',
     about:
@@ -104,6 +110,7 @@ export const OPTIONS = {
   }),
   user: option({
     name: 'user',
+    group: 'mesos',
     kind: textKind(/^[A-Za-z_][A-Za-z0-9_.-]{0,31}\$?$/, 'the name of a user that exists on the agents'),
     whenAbsent: 'the user that runs the scheduler, or nobody if that user has no name',
     about: 'User that the members run as. It must exist on the agents.',
@@ -112,6 +119,7 @@ export const OPTIONS = {
   }),
   failoverTimeoutMs: option({
     name: 'failover-timeout',
+    group: 'mesos',
     kind: durationKind(SECOND_MS),
     initial: 28 * DAY_MS,
     about: 'How long Mesos waits for a disconnected scheduler before it kills all members.',
@@ -122,6 +130,7 @@ export const OPTIONS = {
   }),
   zkState: option({
     name: 'zk-framework-persist',
+    group: 'state',
     kind: zooKeeperKind,
     whenAbsent: 'the state is in --state-dir, and only one scheduler can run',
     about:
@@ -132,6 +141,7 @@ export const OPTIONS = {
   }),
   zkAuthFile: option({
     name: 'zk-auth-file',
+    group: 'state',
     holds: 'credential',
     kind: pathKind,
     whenAbsent: 'no authentication: anyone who can reach ZooKeeper can read the state',
@@ -141,6 +151,7 @@ export const OPTIONS = {
   }),
   zkSessionTimeoutMs: option({
     name: 'zk-session-timeout',
+    group: 'state',
     kind: durationKind(2 * SECOND_MS, 2 * MINUTE_MS),
     initial: 10 * SECOND_MS,
     about:
@@ -149,6 +160,7 @@ export const OPTIONS = {
   }),
   stateDir: option({
     name: 'state-dir',
+    group: 'usual',
     kind: pathKind,
     otherwise: '/var/lib/etcd-mesos/<framework-name>',
     about:
@@ -158,6 +170,7 @@ export const OPTIONS = {
   }),
   orderKeyFile: option({
     name: 'order-key-file',
+    group: 'state',
     holds: 'key',
     kind: pathKind,
     whenAbsent: 'a ZooKeeper node if --zk-framework-persist is set, else order-key.pem in --state-dir',
@@ -168,6 +181,7 @@ export const OPTIONS = {
   }),
   listen: option({
     name: 'listen',
+    group: 'api',
     kind: hostKind,
     initial: '0.0.0.0',
     about:
@@ -175,6 +189,7 @@ export const OPTIONS = {
   }),
   port: option({
     name: 'port',
+    group: 'api',
     kind: integerKind(0, 65535),
     initial: 23400,
     about: 'Port of the HTTP API; 0 uses any free port.',
@@ -182,6 +197,7 @@ export const OPTIONS = {
   }),
   hostname: option({
     name: 'hostname',
+    group: 'api',
     kind: hostKind,
     whenAbsent:
       '--listen if it is a specific address, else the address that the machine uses to reach the ' + 'master',
@@ -192,6 +208,7 @@ export const OPTIONS = {
   }),
   webuiUrl: option({
     name: 'webui-url',
+    group: 'api',
     kind: urlKind(['http', 'https']),
     whenAbsent: 'http://<hostname>:<port>',
     about: 'Scheduler URL that Mesos and DC/OS show to users.',
@@ -199,6 +216,7 @@ export const OPTIONS = {
   }),
   apiTokenFile: option({
     name: 'api-token-file',
+    group: 'api',
     holds: 'credential',
     kind: pathKind,
     whenAbsent: 'clients on other machines can only read the status',
@@ -206,6 +224,7 @@ export const OPTIONS = {
   }),
   apiToken: option({
     name: 'api-token',
+    group: 'api',
     holds: 'credential',
     kind: tokenKind,
     whenAbsent: 'the token is read from --api-token-file, if that is set',
@@ -215,6 +234,7 @@ export const OPTIONS = {
   }),
   cpus: option({
     name: 'cpus',
+    group: 'usual',
     kind: decimalKind(0.01, 256),
     initial: 1,
     about: 'CPUs for each member.',
@@ -229,6 +249,7 @@ export const OPTIONS = {
   }),
   memMb: option({
     name: 'mem',
+    group: 'usual',
     kind: sizeKind('MiB', 256, 1024 * 1024),
     initial: 2048,
     about:
@@ -245,6 +266,7 @@ export const OPTIONS = {
   }),
   diskMb: option({
     name: 'disk',
+    group: 'usual',
     kind: sizeKind('MiB', 64, 64 * 1024 * 1024),
     initial: 6656,
     about:
@@ -262,6 +284,7 @@ export const OPTIONS = {
   }),
   diskType: option({
     name: 'disk-type',
+    group: 'members',
     kind: choiceKind(['root', 'mount']),
     initial: 'root',
     about:
@@ -272,6 +295,7 @@ export const OPTIONS = {
   }),
   walDiskMb: option({
     name: 'wal-disk',
+    group: 'members',
     kind: sizeKind('MiB', 64, 1024 * 1024),
     whenAbsent: 'the write-ahead log is on the same volume as the database',
     about: 'Size of a second volume for etcd’s write-ahead log, at least 512 MiB.',
@@ -280,6 +304,7 @@ export const OPTIONS = {
   }),
   walDiskType: option({
     name: 'wal-disk-type',
+    group: 'members',
     kind: choiceKind(['root', 'mount']),
     otherwise: 'the same as --disk-type',
     about: 'Disk type for the write-ahead log volume.',
@@ -288,6 +313,7 @@ export const OPTIONS = {
   }),
   storage: option({
     name: 'storage',
+    group: 'members',
     kind: choiceKind(['persistent', 'sandbox']),
     initial: 'persistent',
     about:
@@ -297,6 +323,7 @@ export const OPTIONS = {
   }),
   peerPort: option({
     name: 'peer-port',
+    group: 'members',
     kind: integerKind(0, 65535),
     initial: 0,
     about: 'etcd peer port. Agents must offer this port. Use 0 for any offered port.',
@@ -305,6 +332,7 @@ export const OPTIONS = {
   }),
   clientPort: option({
     name: 'client-port',
+    group: 'members',
     kind: integerKind(0, 65535),
     initial: 0,
     about: 'etcd client port. Agents must offer this port. Use 0 for any offered port.',
@@ -313,6 +341,7 @@ export const OPTIONS = {
   }),
   supervisorPort: option({
     name: 'supervisor-port',
+    group: 'members',
     kind: integerKind(0, 65535),
     initial: 0,
     about:
@@ -321,6 +350,7 @@ export const OPTIONS = {
   }),
   placement: option({
     name: 'placement',
+    group: 'members',
     kind: placementKind,
     initial: [],
     about:
@@ -339,6 +369,7 @@ export const OPTIONS = {
   ...ARTIFACT_OPTIONS,
   updateStrategy: option({
     name: 'update-strategy',
+    group: 'programs',
     kind: choiceKind(['serial', 'canary']),
     initial: 'serial',
     about:
@@ -352,12 +383,14 @@ export const OPTIONS = {
   }),
   updateStepTimeoutMs: option({
     name: 'update-step-timeout',
+    group: 'programs',
     kind: durationKind(10 * SECOND_MS, 6 * HOUR_MS),
     initial: 10 * MINUTE_MS,
     about: 'How long an updated member may take to catch up with the leader before the update fails.',
   }),
   bootstrap: option({
     name: 'bootstrap',
+    group: 'start',
     kind: choiceKind(['auto', 'adopt', 'restore', 'new']),
     initial: 'auto',
     about:
@@ -368,6 +401,7 @@ export const OPTIONS = {
   }),
   uninstall: option({
     name: 'uninstall',
+    group: 'start',
     kind: switchKind,
     initial: 'false',
     about:
@@ -378,12 +412,14 @@ export const OPTIONS = {
   }),
   destroyData: option({
     name: 'destroy-data',
+    group: 'start',
     kind: switchKind,
     initial: 'false',
     about: 'Confirm that --uninstall may destroy the data.',
   }),
   bootstrapWindowMs: option({
     name: 'bootstrap-window',
+    group: 'start',
     kind: durationKind(0, 10 * MINUTE_MS),
     initial: 5 * SECOND_MS,
     about:
@@ -392,12 +428,14 @@ export const OPTIONS = {
   }),
   unreachableTimeoutMs: option({
     name: 'unreachable-timeout',
+    group: 'repair',
     kind: durationKind(SECOND_MS, 7 * DAY_MS),
     initial: 20 * MINUTE_MS,
     about: 'How long an agent may be unreachable, or its etcd may hang, before the member is replaced.',
   }),
   volumeTimeoutMs: option({
     name: 'volume-timeout',
+    group: 'repair',
     kind: durationKind(SECOND_MS, 7 * DAY_MS),
     initial: 15 * MINUTE_MS,
     about:
@@ -406,12 +444,14 @@ export const OPTIONS = {
   }),
   launchTimeoutMs: option({
     name: 'launch-timeout',
+    group: 'repair',
     kind: durationKind(5 * SECOND_MS, 6 * HOUR_MS),
     initial: 5 * MINUTE_MS,
     about: 'How long a task may take to download the tarball and start.',
   }),
   killGraceMs: option({
     name: 'kill-grace',
+    group: 'repair',
     kind: durationKind(0, 10 * MINUTE_MS),
     initial: 10 * SECOND_MS,
     about: 'Time between SIGTERM and SIGKILL when a task is stopped.',
@@ -422,6 +462,7 @@ export const OPTIONS = {
   ...MOVE_OPTIONS,
   allowDrills: option({
     name: 'allow-drills',
+    group: 'repair',
     kind: switchKind,
     initial: 'false',
     about:
@@ -431,6 +472,7 @@ export const OPTIONS = {
   ...ARCHIVE_OPTIONS,
   logLevel: option({
     name: 'log-level',
+    group: 'api',
     kind: choiceKind(['debug', 'info', 'warn', 'error', 'silent']),
     initial: 'info',
     about: 'Minimum log level.',

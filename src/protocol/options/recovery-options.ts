@@ -26,6 +26,7 @@ const programKind: OptionKind<string> = {
 export const RECOVERY_OPTIONS = {
   reseedTimeoutMs: option({
     name: 'reseed-timeout',
+    group: 'repair',
     kind: durationKind(SECOND_MS, 7 * DAY_MS),
     initial: 240 * SECOND_MS,
     about:
@@ -35,6 +36,7 @@ export const RECOVERY_OPTIONS = {
   }),
   autoReseed: option({
     name: 'auto-reseed',
+    group: 'repair',
     kind: choiceKind(['false', 'terminal', 'true']),
     initial: 'terminal',
     about:
@@ -48,6 +50,7 @@ export const RECOVERY_OPTIONS = {
   }),
   autoReseedMaxLossMs: option({
     name: 'auto-reseed-max-loss',
+    group: 'repair',
     kind: durationKind(0, 365 * DAY_MS),
     initial: 10 * SECOND_MS,
     about:
@@ -56,12 +59,14 @@ export const RECOVERY_OPTIONS = {
   }),
   autoReseedIntervalMs: option({
     name: 'auto-reseed-interval',
+    group: 'repair',
     kind: durationKind(0, 365 * DAY_MS),
     initial: 6 * HOUR_MS,
     about: 'Minimum time between two automatic recoveries. It does not limit `etcd-mesos recover`.',
   }),
   prepareTimeoutMs: option({
     name: 'prepare-timeout',
+    group: 'repair',
     kind: durationKind(SECOND_MS, 6 * HOUR_MS),
     initial: 30 * SECOND_MS,
     about:
@@ -70,6 +75,7 @@ export const RECOVERY_OPTIONS = {
   }),
   awaitNewAgents: option({
     name: 'await-new-agents',
+    group: 'repair',
     kind: switchKind,
     initial: 'false',
     about:
@@ -78,6 +84,7 @@ export const RECOVERY_OPTIONS = {
   }),
   powerCheckCommand: option({
     name: 'power-check-command',
+    group: 'repair',
     kind: programKind,
     whenAbsent: 'nothing proves when a host lost power, so a recovery from dead hosts needs approval',
     about:
@@ -86,6 +93,7 @@ export const RECOVERY_OPTIONS = {
   }),
   fenceCommand: option({
     name: 'fence-command',
+    group: 'repair',
     kind: programKind,
     whenAbsent: 'an operator has to confirm that an unreachable host is off',
     about:
@@ -94,6 +102,7 @@ export const RECOVERY_OPTIONS = {
   }),
   initialSnapshot: option({
     name: 'initial-snapshot',
+    group: 'start',
     kind: snapshotLocationKind,
     whenAbsent: 'a new cluster is empty',
     about:
@@ -103,6 +112,7 @@ export const RECOVERY_OPTIONS = {
   }),
   initialSnapshotKeyFile: option({
     name: 'initial-snapshot-key-file',
+    group: 'start',
     holds: 'key',
     kind: pathKind,
     whenAbsent: 'that archive is not encrypted',

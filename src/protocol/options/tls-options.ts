@@ -5,6 +5,7 @@ import { option } from './option-spec.ts';
 export const TLS_OPTIONS = {
   tls: option({
     name: 'tls',
+    group: 'usual',
     kind: choiceKind(['off', 'required']),
     initial: 'off',
     about:
@@ -13,6 +14,7 @@ export const TLS_OPTIONS = {
   }),
   tlsCaCertificateFile: option({
     name: 'tls-ca-certificate-file',
+    group: 'tls',
     holds: 'key',
     kind: pathKind,
     whenAbsent: 'the scheduler makes the CA',
@@ -22,6 +24,7 @@ export const TLS_OPTIONS = {
   }),
   tlsCaKeyFile: option({
     name: 'tls-ca-key-file',
+    group: 'tls',
     holds: 'key',
     kind: pathKind,
     whenAbsent: 'the key is in --tls-ca-certificate-file',
@@ -29,6 +32,7 @@ export const TLS_OPTIONS = {
   }),
   tlsLifetimeMs: option({
     name: 'tls-lifetime',
+    group: 'tls',
     kind: durationKind(5 * SECOND_MS),
     initial: YEAR_MS,
     about:

@@ -1,3 +1,4 @@
+import type { OptionGroup } from '../options/option-headings.ts';
 import { pathKind, switchKind } from '../options/option-kinds.ts';
 import { type OptionalSpec, option } from '../options/option-spec.ts';
 import type { PlaceOption } from './store-kind.ts';
@@ -58,10 +59,11 @@ export const prefixed = <P extends string>(prefix: P, key: Key): `${P}${Capitali
 export function placeRows<P extends PlacePrefix>(
   prefix: P,
 ): Record<`${P}${Capitalize<Key>}`, OptionalSpec<string>> {
-  const rows = PLACE_OPTIONS.map(({ key, name, holds, kind, archive, copy }) => {
+  const rows = PLACE_OPTIONS.map(({ key, name, scheme, holds, kind, archive, copy }) => {
     const own: PlaceOption['copy'] & Partial<typeof archive> = prefix === 'archive' ? archive : copy;
     const { about, whenAbsent = archive.whenAbsent, changes = 'restart' } = own;
-    const row = { name: PLACE_PREFIXES[prefix] + name, holds, kind, about, changes };
+    const group: OptionGroup = prefix === 'archive' ? (scheme ?? 'usual') : 'copy';
+    const row = { name: PLACE_PREFIXES[prefix] + name, group, holds, kind, about, changes };
     const unset = kind === switchKind ? { initial: 'false' } : { whenAbsent: whenAbsent ?? 'none' };
     return [prefixed(prefix, key), option({ ...row, ...unset })];
   });

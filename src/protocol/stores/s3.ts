@@ -65,7 +65,7 @@ export const S3 = {
       archive: {
         about:
           'Put the bucket name in the path instead of the host name. Most non-Amazon S3 servers need this.',
-        command: 'Put the bucket name in the path instead of the host name',
+        command: 'Put the bucket name in the path, as most servers but Amazon’s need',
       },
       copy: { about: 'Put the second backup location’s bucket name in the path instead of the host name.' },
       isPublic: true,
@@ -96,7 +96,8 @@ export const S3 = {
       archive: {
         about: 'AWS credentials file with one profile of any name.',
         whenAbsent: 'the credentials that the AWS CLI would use',
-        command: 'AWS credentials file with one profile of any name',
+        command:
+          'AWS credentials file with one profile of any name; default: what the AWS CLI would use, such as AWS_ACCESS_KEY_ID',
       },
       copy: {
         about: 'AWS credentials file with one profile, for the second backup location.',

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
-import { optionHelp } from '../../../src/protocol/options/option-help.ts';
 import { resolveOptions } from '../../../src/protocol/options/option-sources.ts';
-import { OPTION_KEYS, optionSpec, variableOf } from '../../../src/protocol/options/options.ts';
+import { OPTION_KEYS } from '../../../src/protocol/options/options.ts';
 import { parseLenientJson } from '../../../src/text/json-text.ts';
 import { renderOptionReference, renderOptionsFile } from './option-reference.ts';
 
@@ -19,13 +18,4 @@ test('docs/reference/options.jsonc yields the defaults whether or not its lines 
   });
   expect(Object.keys(parseLenientJson(complete) as object)).toHaveLength(OPTION_KEYS.length);
   expect(all).toEqual(asWritten);
-});
-
-test('the help lists every option with its variable, in lines that fit into a terminal', () => {
-  const help = optionHelp(100);
-  for (const spec of OPTION_KEYS.map(optionSpec)) {
-    expect(help).toContain(`--${spec.name} <`);
-    expect(help).toContain(variableOf(spec.name));
-  }
-  expect(Math.max(...help.split('\n').map((line) => line.length))).toBeLessThanOrEqual(112);
 });

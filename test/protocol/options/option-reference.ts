@@ -1,4 +1,4 @@
-import { wrap } from '../../../src/protocol/options/option-help.ts';
+import { wrap } from '../../../src/base/wrap.ts';
 import { type AliasReading, defaultOf, type OptionAlias } from '../../../src/protocol/options/option-spec.ts';
 import { OPTION_KEYS, optionSpec } from '../../../src/protocol/options/options.ts';
 import { RETIRED } from '../../../src/protocol/options/retired-options.ts';

@@ -1,0 +1,77 @@
+import type { Command } from 'commander';
+import { FOLLOWER_FILE, UNIT_STATE_DIR } from '../../protocol/options/follower-options.ts';
+import { packagedFile } from '../../runtime/machine/installation.ts';
+import { dcosMode } from '../common/dcos-mode.ts';
+
+/* Together these take a kubeadm admin, who has no manual at hand, from the first backup to an undo and a restore. */
+
+/** The unit names it too. */
+const DIRECTORY = '/etc/etcd-backup';
+const UNIT = 'examples/follower/etcd-mesos-follower.service';
+const ENDPOINT = 'https://127.0.0.1:2379';
+const FIND_DELETION = `etcd-mesos backup log --summary --from '1h ago' --config ${DIRECTORY}`;
+
+const EXAMPLES = {
+  follow: () => `
+Example for kubeadm and an existing S3 bucket, as root. Make a directory and a key.
+Keep a copy of the key elsewhere, because no backup can be read without it:
+  mkdir -m 700 ${DIRECTORY} &&
+    openssl rand -hex 32 >${DIRECTORY}/archive.key
+
+Write ${DIRECTORY}/s3.credentials, as a service lacks your AWS login:
+  aws_access_key_id = …
+  aws_secret_access_key = …
+
+Write ${DIRECTORY}/${FOLLOWER_FILE}. Omit the S3 endpoint for Amazon S3:
+  {
+    "endpoints": "${ENDPOINT}",
+    "cacert": "/etc/kubernetes/pki/etcd/ca.crt",
+    "cert": "/etc/kubernetes/pki/etcd/healthcheck-client.crt",
+    "key": "/etc/kubernetes/pki/etcd/healthcheck-client.key",
+    "state-dir": "${UNIT_STATE_DIR}",
+    "archive": "s3://bucket/etcd",
+    "archive-key-file": "archive.key",
+    "archive-s3-endpoint": "https://s3.example.com:9000",
+    "archive-s3-path-style": true,
+    "archive-s3-credentials-file": "s3.credentials"
+  }
+
+Try it, until you press Ctrl-C:
+  etcd-mesos backup follow --config ${DIRECTORY}
+
+With etcd-mesos in /usr/local/bin or /usr/bin, run it as a service, and check it:
+  cp ${packagedFile(UNIT) ?? UNIT} /etc/systemd/system
+  systemctl enable --now etcd-mesos-follower
+  etcd-mesos backup status --config ${DIRECTORY}
+
+To bring back what was deleted, see backup undo --help.`,
+
+  log: () => `
+Example: find a deletion, and get the command that undoes it:
+  ${FIND_DELETION}`,
+
+  undo: () => `
+Example: bring back the Deployment web of the namespace shop. The first command
+finds the deletion, and prints the second with the right revision:
+  ${FIND_DELETION}
+  etcd-mesos backup undo --object deployment/shop/web --to 554 \\
+    --config ${DIRECTORY} --endpoints ${ENDPOINT}
+
+A backup follower's directory supplies the archive, its key and credentials, and
+the certificate for the same --endpoints. On Mesos, omit --endpoints.`,
+
+  restore: () => `
+Example for kubeadm, which discards all later writes. First stop the control plane
+on all hosts, by moving its manifests away. Then give each host the same revision
+from backup list or backup log, and the names and URLs from its etcd.yaml:
+  mv /var/lib/etcd/member /var/lib/etcd-replaced-$(date +%s)
+  etcd-mesos restore --config ${DIRECTORY} --to 554 \\
+    --raise-by 1000000000 --data-dir /var/lib/etcd --name cp1 \\
+    --initial-advertise-peer-urls https://10.0.0.1:2380 \\
+    --initial-cluster cp1=https://10.0.0.1:2380`,
+} as const;
+
+/** `dcos etcd` has no backup follower, so it shows none of them. */
+export function addFollowerExample(command: Command, name: keyof typeof EXAMPLES): Command {
+  return dcosMode() === null ? command.addHelpText('after', EXAMPLES[name]) : command;
+}
