@@ -23,8 +23,9 @@ export async function admitDoubts(
   options: ServiceOptions,
 ): Promise<readonly Finding[]> {
   const unexcused = doubts.filter(({ path }) => path === undefined || !mayHaveBeenUsed(path.value));
-  const namesNewArchive = unexcused.some(({ path }) => path?.option === 'archive');
-  if (unexcused.length > 0 && (namesNewArchive || !(await hasArchive(options)))) throwIfAny(unexcused);
+  if (unexcused.length > 0 && !(await hasArchive(options))) throwIfAny(unexcused);
+  // One location's backups do not excuse the other's path.
+  throwIfAny(unexcused.filter(({ path }) => path?.option === 'archive' || path?.option === 'archiveCopy'));
 
   return doubts.map((doubt) => ({
     code: 'option-mistaken',

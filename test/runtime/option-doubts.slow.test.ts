@@ -68,3 +68,15 @@ test.for(['{BACKUP:-/srv}/x', '{CLUSTER}'])(
     );
   },
 );
+
+test.for(['false', '$HOME/copy'])(
+  'beside an existing archive, the second location %s is refused unless it exists too',
+  async (name, context) => {
+    const home = await createUsedHome(context);
+    const values = { 'archive-copy': name };
+    await expect(admitFollower(home, {}, values)).rejects.toThrow('archive-copy');
+
+    mkdirSync(join(home, name), { recursive: true });
+    expect(await admitFollower(home, {}, values)).toContain(`move ${join(home, name)} to`);
+  },
+);
