@@ -133,6 +133,26 @@ describe.for(SERVICES)('$command', (service) => {
     });
   });
 
+  test('ignores the variables that Kubernetes sets for Services with names like ours', async (context) => {
+    const links = Object.entries({
+      'service-host': '127.0.0.1',
+      'service-port': '80',
+      'service-port-http': '80',
+      port: 'tcp://127.0.0.1:80',
+      'port-80-tcp': 'tcp://127.0.0.1:80',
+      'port-80-tcp-addr': '127.0.0.1',
+      'port-80-tcp-port': '80',
+      'port-80-tcp-proto': 'tcp',
+    });
+    const settings = ['', 'archive-', 'keycloak-'].flatMap((prefix) =>
+      links.map(([name, value]): Setting => ({ source: 'variable', name: prefix + name, value })),
+    );
+
+    const { output, end } = await start(context, service, settings);
+    expect(end).toBe('started');
+    expect(output).not.toContain('ETCD_MESOS_');
+  });
+
   test('adds up a repeated list, and names any other repetition', async (context) => {
     const repeat = (name: string, values: readonly string[]): readonly Setting[] =>
       values.map((value) => ({ source: 'flag', name, value }));

@@ -12,6 +12,7 @@ import { createFindings, type Entry, type Findings, parseRawOption, type Reading
 import type { OptionSpec } from './option-spec.ts';
 import { listRows, type OptionTable } from './option-table.ts';
 import { ENVIRONMENT_PREFIX } from './options.ts';
+import { isServiceLink } from './service-links.ts';
 
 /* Reads a service's options from its flags, its environment and its file, in that order of precedence. */
 
@@ -155,6 +156,7 @@ function readEnvironment<Key extends string>(reading: Reading<Key>): readonly En
     const text = environment[name];
     // Treat an empty variable as unset, because deployment templates render missing values as empty strings.
     if (text === undefined || text === '' || OTHER_VARIABLES.includes(name)) continue;
+    if (isServiceLink(name, text)) continue;
     if (!name.startsWith(ENVIRONMENT_PREFIX)) {
       const known = findForeignVariable(table, name);
       if (known === null || (known.beside !== undefined && (environment[known.beside] ?? '') === ''))
