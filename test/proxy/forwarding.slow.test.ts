@@ -190,6 +190,26 @@ test.concurrent('after a restart the saved view serves; if it is damaged, client
   (await waiting).destroy();
 });
 
+test.concurrent.for(['--scheduler', '--master'])(
+  'a repeated %s finds the view that release 0.8 has saved for the last one alone',
+  async (flag, context) => {
+    const nowhere = ['--master', 'http://127.0.0.1:1', '--dns-servers', '127.0.0.1:1'];
+    const last = [...nowhere, '--data-dir', temporaryDirectory(context)];
+    const { scheduler, proxy } = await world(context, echo, last);
+    await proxy.end('SIGTERM');
+    scheduler.view = null;
+
+    const second = await startProxy(context, [
+      flag,
+      'http://127.0.0.1:2',
+      '--scheduler',
+      scheduler.url,
+      ...last,
+    ]);
+    await second.awaitStatus('the saved view', ({ view }) => view?.from === 'saved');
+  },
+);
+
 test.concurrent('a directory that cannot be written is a warning, not an outage', async (context) => {
   const { proxy } = await world(context, echo, ['--data-dir', '/proc/none']);
   await proxy.awaitStatus('a warning', ({ warnings }) => warnings.join().includes('check --data-dir'));

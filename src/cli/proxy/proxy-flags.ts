@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { InvalidArgumentError, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { baseOf, hostPort, isLoopback, parseHttpAddress } from '../../base/http-address.ts';
 import { defaultStatusPort } from '../../protocol/api/proxy-status.ts';
 import { type Endpoint, urlOf } from '../../protocol/launch.ts';
@@ -16,7 +16,7 @@ import { OPTIONS, optionSpec, variableOf } from '../../protocol/options/options.
 import type { MoveOptions } from '../../runtime/http/old-etcd.ts';
 import type { LogLevel } from '../../runtime/log/logger.ts';
 import type { ListenAddress } from '../../runtime/proxy/client-listeners.ts';
-import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
+import type { LastLists, ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
 import { integerParser, parsePath, parserOf } from '../common/option-values.ts';
 import { API_PORT } from '../common/scheduler-flags.ts';
 
@@ -203,6 +203,18 @@ function secretConflictIn({ principal, secretFile, serviceAccountFile }: ProxyFl
   if (secretFile === undefined) return null;
   if (serviceAccountFile !== undefined) return '--secret-file cannot be used with --service-account-file';
   return principal === undefined ? '--secret-file needs --principal' : null;
+}
+
+/** Returns an object that has the last `--master` and `--scheduler` alone, once the command line has been parsed. */
+export function watchLastLists(command: Command): LastLists {
+  const last: { masterUrls?: readonly string[]; schedulers?: readonly string[] } = {};
+  command.on('option:master', (text: string) => {
+    last.masterUrls = parserOf(mastersKind)(text);
+  });
+  command.on('option:scheduler', (text: string) => {
+    last.schedulers = listOf(parseScheduler)(text);
+  });
+  return last;
 }
 
 export function roleOptionsOf(flags: ProxyFlags, environment: Environment): ProxyRoleOptions {

@@ -1,6 +1,13 @@
 import type { Command } from 'commander';
 import { keepNewSpaceSmall } from '../../runtime/machine/new-space.ts';
-import { conflictIn, type ProxyFlags, proxyOptions, roleOptionsOf, withTwoDashes } from './proxy-flags.ts';
+import {
+  conflictIn,
+  type ProxyFlags,
+  proxyOptions,
+  roleOptionsOf,
+  watchLastLists,
+  withTwoDashes,
+} from './proxy-flags.ts';
 import { registerStatus } from './proxy-status.ts';
 import { findMisspeltVariables } from './proxy-variables.ts';
 
@@ -19,6 +26,7 @@ export const normalize = withTwoDashes;
 
 export function register(command: Command): void {
   for (const option of proxyOptions(process.env)) command.addOption(option);
+  const lastLists = watchLastLists(command);
   registerStatus(command.command('status'));
   command.addHelpText('after', HELP).action(async (flags: ProxyFlags) => {
     const conflict = conflictIn(flags);
@@ -28,6 +36,6 @@ export function register(command: Command): void {
     const { runProxy } = await import('../../runtime/proxy/proxy-role.ts');
     keepNewSpaceSmall();
     const mistakes = findMisspeltVariables(command.options, process.env);
-    await runProxy(roleOptionsOf(flags, process.env), stop.signal, mistakes);
+    await runProxy({ ...roleOptionsOf(flags, process.env), lastLists }, stop.signal, mistakes);
   });
 }
