@@ -40,6 +40,18 @@ describe('a command to change the cluster size', () => {
     expect(world.record).toBe(before);
   });
 
+  test.each([
+    { from: 1, freeShare: 0, isNoted: true },
+    { from: 1, freeShare: 0.5, isNoted: false },
+    { from: 3, freeShare: 0, isNoted: false },
+  ])('names the defragmentation that a single member had off: %o', ({ from, freeShare, isNoted }) => {
+    const world = wholeWorld(from);
+    world.spec = { ...world.spec, defragment: { freeShare, window: null } };
+
+    const { outcome, message } = scaled(world, 5);
+    expect([outcome, String(message).includes('defragment-threshold')]).toEqual(['done', isNoted]);
+  });
+
   it('is rejected before the cluster has formed', () => {
     const world = new SmallWorld();
     world.step();
