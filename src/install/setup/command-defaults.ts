@@ -220,7 +220,13 @@ export function localUrlOf({ listen, port, tls }: Pick<SchedulerOptions, 'listen
 export async function schedulerUrlOf(options: SchedulerOptions, clock: Clock): Promise<string> {
   if (existsSync(options.stateDir) || options.tls !== 'required') return localUrlOf(options);
   const { openSources } = await import('../../runtime/proxy/proxy-sources.ts');
-  const only = { schedulers: [], discoverySrv: null, dnsServers: [], sandbox: undefined };
+  const only = {
+    schedulers: [],
+    discoverySrv: null,
+    dnsServers: [],
+    sandbox: undefined,
+    findsUninstalled: true,
+  };
   const sources = await openSources({ ...options, ...only }, clock, createLogger({ level: 'silent' }));
   const found = await withDeadline(
     clock,

@@ -24,6 +24,8 @@ export interface SourceOptions extends AccessOptions {
   readonly dnsServers: readonly string[];
   /** The proxy's own Mesos sandbox, if it runs as a task. */
   readonly sandbox: string | undefined;
+  /** After an uninstall, the scheduler still answers at the address that its removed framework names. */
+  readonly findsUninstalled?: boolean;
 }
 
 /** If ZooKeeper hangs, the session ends after this time, and the proxy polls the scheduler instead. */
@@ -49,7 +51,7 @@ export async function openSources(
       masters: mastersOf(options, ensembles, log),
     });
     return {
-      findScheduler: (signal) => findScheduler(client, framework, signal),
+      findScheduler: (signal) => findScheduler(client, framework, options, signal),
       findMembers: (signal) => findMembers(client, framework, signal),
     };
   };
@@ -65,9 +67,16 @@ export async function openSources(
   };
 }
 
-async function findScheduler(client: OperatorClient, name: string, signal: AbortSignal): Promise<string> {
-  const { frameworks } = await client.getFrameworks(signal);
-  const named = frameworks.filter(({ framework_info: info }) => info.name === name);
+async function findScheduler(
+  client: OperatorClient,
+  name: string,
+  { findsUninstalled }: SourceOptions,
+  signal: AbortSignal,
+): Promise<string> {
+  const { frameworks, completed_frameworks: removed } = await client.getFrameworks(signal);
+  // The last one wins, and Mesos lists the removed frameworks from the oldest to the newest.
+  const candidates = findsUninstalled ? [...removed, ...frameworks] : frameworks;
+  const named = candidates.filter(({ framework_info: info }) => info.name === name);
   if (named.length === 0) {
     throw new ProxyError(
       'not-found',
