@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { until } from '../wait.ts';
 import { PLATFORMS } from './platforms.ts';
-import { failed, openSite, type Site, succeeded } from './site.ts';
+import { failed, KILLED, KILLER, openSite, type Site, succeeded } from './site.ts';
 
 const BOB = '0123456789abcdef'.repeat(4);
 const RESTART_MS_MAX = 60_000;
@@ -12,13 +12,17 @@ test.for(PLATFORMS)(
     const site = await openSite(context, open);
     const hasAgents = name !== 'systemd';
     await startsFirst(site, hasAgents);
-    if (name === 'Marathon') await knowsItsApp(site);
+    if (name === 'Marathon') {
+      await knowsItsApp(site);
+      await triesNewMaster(site);
+    }
     await leavesWhatWorks(site, hasAgents);
     await changesAnOption(site);
     await removesToken(site, hasAgents);
     await goesBack(site, hasAgents);
     if (hasAgents) {
       await goesBackWithoutLaunch(site);
+      await goesBackAfterInterruption(site);
       await keepsSecondDirectoryOut(site);
     } else {
       await keepsItsUnitsIdentity(site);
@@ -121,6 +125,14 @@ async function knowsItsApp({ start, edit }: Site): Promise<void> {
   expect(succeeded(await start())).toContain('fetch.0.uri: (not set) → file:///etc/hostname');
 }
 
+async function triesNewMaster({ start, edit, master, platform }: Site): Promise<void> {
+  const before = await platform.installation();
+  edit({ master: 'http://127.0.0.1:1' });
+  expect(failed(await start())).toContain('the new master does not answer');
+  expect(await platform.installation()).toBe(before);
+  edit({ master: master() });
+}
+
 async function goesBackWithoutLaunch({ run, start, edit, view, platform, home }: Site): Promise<void> {
   const before = await platform.installation();
   edit({ 'archive-copy': `${home}/unmounted` });
@@ -130,6 +142,27 @@ async function goesBackWithoutLaunch({ run, start, edit, view, platform, home }:
   expect(await platform.installation()).toBe(before);
   expect((await view()).health.state).toBe('healthy');
   await run('cp good.json etcd/options.json');
+}
+
+async function goesBackAfterInterruption({
+  run,
+  attempt,
+  start,
+  edit,
+  view,
+  platform,
+  home,
+}: Site): Promise<void> {
+  const before = await platform.installation();
+  edit({ 'archive-copy': `${home}/unmounted` });
+  await run(': >deaths');
+  const command = `NODE_OPTIONS=--import=${KILLER} etcd-mesos start --config etcd ${platform.startFlags}`;
+  while ((await platform.installation()) === before) expect((await attempt(command)).code).toBe(KILLED);
+
+  expect(failed(await start())).toMatch(/was not launched.*former values were.*It runs with them again/s);
+  expect(await platform.installation()).toBe(before);
+  expect((await view()).health.state).toBe('healthy');
+  await run('cp good.json etcd/options.json; test ! -e etcd/.former-values.json');
 }
 
 /** The members outlive their app. The directory `second` has the same name, and other keys. */
@@ -160,10 +193,14 @@ async function keepsSecondDirectoryOut({ run, start, edit, view, platform }: Sit
 }
 
 /** The backups are deleted, so that nothing but the note of the uninstall keeps a restart from creating a cluster. */
-async function followsUninstall({ run, start, view, platform }: Site, name: string): Promise<void> {
+async function followsUninstall({ run, attempt, start, view, platform }: Site, name: string): Promise<void> {
   const before = await view();
   const output = await run(`${platform.program} uninstall --destroy-data --config etcd`);
-  if (name === 'Marathon') expect(output).toContain('delete its Marathon app');
+  if (name === 'Marathon') {
+    expect(output).toContain('delete its Marathon app');
+    const status = await attempt('etcd-mesos status --json --config etcd');
+    expect(status.output).toMatch(/"uninstall": \{[^}]*"done": true/);
+  }
   await run(`find ${before.archive?.place} -mindepth 1 -delete`);
   if (name === 'systemd') {
     await run('systemctl start etcd-mesos-etcd');

@@ -1,11 +1,6 @@
-import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { expect, test } from 'vitest';
 import { PLATFORMS } from './platforms.ts';
-import { openSite, type Site, succeeded } from './site.ts';
-
-const KILLER = pathToFileURL(join(import.meta.dirname, 'die-before-step.ts'));
-const KILLED = 128 + 9;
+import { KILLED, KILLER, openSite, type Site, succeeded } from './site.ts';
 
 test.for(PLATFORMS)(
   'start ends in the same state if it is killed after each step, under $name',

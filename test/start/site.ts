@@ -11,6 +11,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { expect, type TestContext } from 'vitest';
 import { type PublishedView, publishedViewSchema } from '../../src/protocol/api/view.ts';
 import { PROGRAM } from '../built-program.ts';
@@ -22,6 +23,8 @@ import { bootSystemd, type SystemdHost } from './hosts.ts';
 
 /* An operator with a shell, a Mesos and a platform. The cluster's directory is `etcd`, in the shell's folder. */
 
+export const KILLER = pathToFileURL(join(import.meta.dirname, 'die-before-step.ts'));
+export const KILLED = 128 + 9;
 export const WAIT_MS_MAX = 240_000;
 export const SOCKET = 'unix:///var/lib/etcd-proxy-etcd/etcd.sock';
 

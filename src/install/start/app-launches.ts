@@ -54,10 +54,11 @@ interface Deployment {
   runningTaskAtMs: number;
 }
 
-export function followLaunches(advice: LaunchAdvice, clock: Clock): Launches {
+/** @param workedLately whether an interrupted start has seen the app work */
+export function followLaunches(advice: LaunchAdvice, workedLately: boolean, clock: Clock): Launches {
   let deployment: Deployment | null = null;
   // Only the successor of a working app is hurried. A first start may come before its agents.
-  let hasWorked = false;
+  let hasWorked = workedLately;
 
   const failureIn: Launches['failureIn'] = (app, { old, answers, nowMs }) => {
     if (deployment === null || deployment.version !== app.version) deployment = newDeployment(app, nowMs);

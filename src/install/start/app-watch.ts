@@ -27,6 +27,8 @@ export interface AppAccess extends LaunchAdvice {
   ask(running: readonly MarathonTask[]): Promise<Sighting>;
   /** The command that makes Marathon forget a task, and start another. */
   readonly wipeCommand: (taskId: string) => string;
+  /** Whether an interrupted start has seen the app work. */
+  readonly workedLately?: boolean;
 }
 
 export interface AppWatch extends Pick<Platform, 'look'> {
@@ -41,7 +43,7 @@ export const taskUrlOf = ({ host, ports: [port = 0] }: MarathonTask): string => 
 
 export function watchApp(access: AppAccess, clock: Clock): AppWatch {
   const unreachable = new Map<string, string>();
-  const launches = followLaunches(access, clock);
+  const launches = followLaunches(access, access.workedLately === true, clock);
   let known: readonly string[] = [];
   const reads = timeReads(() => access.read(), runningClock(clock));
   let doomed: readonly string[] = [];

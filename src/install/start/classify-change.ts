@@ -48,3 +48,8 @@ function guessAppField(name: string): Holds | undefined {
     ? 'credential'
     : undefined;
 }
+
+/** A former credential may have been revoked, and a former release may not read what the new one has stored. */
+export function mustNotReturn({ holds, before }: ServiceChange): boolean {
+  return holds === 'release' || (holds !== undefined && Boolean(before));
+}

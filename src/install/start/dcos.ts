@@ -25,9 +25,19 @@ import { changesBetween, settingsOf } from './changes.ts';
 import { classifyPackageChange } from './classify-change.ts';
 import { inspectSecrets } from './dcos-secrets.ts';
 import { acceptsAt } from './direct-scheduler.ts';
+import { type FormerValues, inspectFallback, readFormerValues } from './former-values.ts';
 import { inspectGenerated, readGenerated } from './generated-file.ts';
-import type { Platform, SchedulerService, Sighting, Step, Wanted } from './platform.ts';
-import { commandStep, when } from './steps.ts';
+import type {
+  Change,
+  Platform,
+  SchedulerService,
+  ServiceChange,
+  Sighting,
+  Step,
+  Wanted,
+  WayBack,
+} from './platform.ts';
+import { commandStep, when, writeStep } from './steps.ts';
 import { findTwin } from './twin-app.ts';
 
 /* The `dcos` command makes every change. Its settings let us ask Marathon and Cosmos for what it does not show. */
@@ -40,13 +50,14 @@ interface Dcos {
   /** `null` if `dcos` does not show its settings. */
   readonly cluster: DcosCluster | null;
   readonly appId: string;
+  readonly clock: Clock;
 }
 
 export async function openDcos(setup: Setup, clock: Clock): Promise<Platform> {
   const cluster = await configuredCluster(process.env).catch((error: unknown) =>
     hasCode(error, 'no-cluster') ? null : Promise.reject(error),
   );
-  const dcos: Dcos = { setup, cluster, appId: path.posix.join('/', setup.options.frameworkName) };
+  const dcos: Dcos = { setup, cluster, appId: path.posix.join('/', setup.options.frameworkName), clock };
   const { look, restarting } = watchApp(
     {
       read: () => readApp(dcos),
@@ -55,6 +66,7 @@ export async function openDcos(setup: Setup, clock: Clock): Promise<Platform> {
       logAdvice: (task) =>
         `For the reason, run: ${lineOf(['dcos', 'task', 'log', '--completed', task, 'stderr'])}`,
       queueAdvice: `To see why, run: ${lineOf(['dcos', 'marathon', 'debug', 'details', dcos.appId])}`,
+      workedLately: (await readFormerValues(setup.directory, clock)) !== null,
     },
     clock,
   );
@@ -182,6 +194,12 @@ async function inspect(
   // An uninstall would destroy the members of whichever cluster has this name.
   const takeBack =
     old === null ? commandStep('dcos', 'marathon', 'app', 'remove', '--force', dcos.appId) : update(old);
+  const classify = (change: Change): ServiceChange => classifyPackageChange(change, packageKeys);
+  const wayBackTo = (saved: FormerValues): WayBack => ({
+    changes: changesBetween(settingsOf(saved.service), settingsOf(complete)).map(classify),
+    revert: [update(saved.service), writeStep(file, jsonText(saved.generated))],
+  });
+  const installedValues = old && { service: old, generated: stored };
   const isSame = old !== null && changes.length === 0;
   return {
     name: `the DC/OS service ${dcos.appId}`,
@@ -195,7 +213,7 @@ async function inspect(
     copyLines: agentFolder ? copyLinesOf(wanted, agentFolder) : null,
     agentFolder,
     absentLocations: [],
-    changes: changes.map((change) => classifyPackageChange(change, packageKeys)),
+    changes: changes.map(classify),
     outdated: secrets.outdated,
     problems,
     notes: [...generated.notes, ...notes],
@@ -207,6 +225,7 @@ async function inspect(
     tidy: isSame ? generated.write : [],
     revert: [takeBack, ...generated.putBack],
     withdraw: [takeBack],
+    fallback: await inspectFallback(wanted.directory, installedValues, wayBackTo, dcos.clock),
   };
 }
 

@@ -10,16 +10,17 @@ import { appSchema, appsSchema } from '../../runtime/http/marathon.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
 import { schedulerUrlOf } from '../setup/command-defaults.ts';
 import { agentFolderOf, copyLinesOf, marathonAppOf, partOf } from '../setup/marathon.ts';
-import { type Setup, SetupError } from '../setup/setup.ts';
+import { jsonText, type Setup, SetupError } from '../setup/setup.ts';
 import { taskUrlOf, watchApp } from './app-watch.ts';
 import { settingsOf } from './changes.ts';
 import { classifyAppChange } from './classify-change.ts';
 import { directScheduler } from './direct-scheduler.ts';
+import { type FormerValues, inspectFallback, readFormerValues } from './former-values.ts';
 import { inspectGenerated, readGenerated } from './generated-file.ts';
 import { installedOptionsOf } from './installed-options.ts';
 import { changesOf, definitionOf, withFieldsLabel } from './marathon-fields.ts';
-import type { Platform, Step, Wanted } from './platform.ts';
-import { apply } from './steps.ts';
+import type { Platform, Step, Wanted, WayBack } from './platform.ts';
+import { apply, writeStep } from './steps.ts';
 import { tryMasterFromAfar } from './try-changes.ts';
 import { findTwin } from './twin-app.ts';
 import type { Waiter } from './waiting.ts';
@@ -61,6 +62,7 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
       logAdvice: (task) =>
         `The reason is in the file stderr of its sandbox. The Mesos master’s page lists it as ${task}.`,
       queueAdvice: `To see why, run: ${lineOf(['curl', '--netrc-optional', `${hideCredentials(base)}/v2/queue`])}`,
+      workedLately: (await readFormerValues(setup.directory, waiter.clock)) !== null,
     },
     waiter.clock,
   );
@@ -92,6 +94,11 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
       },
     };
     const takeBack = old === null ? requestStep('DELETE', `${url}?force=true`) : put(definitionOf(old));
+    const wayBackTo = (saved: FormerValues): WayBack => ({
+      changes: changesOf(saved.service, app).map(classifyAppChange),
+      revert: [put(saved.service), writeStep(file, jsonText(saved.generated))],
+    });
+    const installedValues = old && { service: definitionOf(old), generated: stored };
     return {
       name: `the Marathon app ${id}`,
       installed: old && {
@@ -116,6 +123,7 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
       tidy: isSame ? generated.write : [],
       revert: [takeBack, ...generated.putBack],
       withdraw: [takeBack],
+      fallback: await inspectFallback(setup.directory, installedValues, wayBackTo, waiter.clock),
     };
   };
   return { inspect, look, accepts, command };

@@ -8,15 +8,16 @@ import { type OptionKey, optionSpec, type SchedulerOptions } from '../../protoco
 import { WATCHING } from '../../protocol/released-sentences.ts';
 import { EXIT } from '../../runtime/exit-code.ts';
 import { SetupError } from '../setup/setup.ts';
+import { mustNotReturn } from './classify-change.ts';
 import { hasChangedFile } from './differences.ts';
 import { backupsInTheWay, beginsAfterUninstall, WAYS_PAST_BACKUPS } from './old-backups.ts';
+import { withFallback } from './plan-fallback.ts';
 import type {
   Answer,
   Difference,
   Exit,
   SchedulerService,
   Service,
-  ServiceChange,
   Sighting,
   Step,
   Wanted,
@@ -91,7 +92,10 @@ export function planScheduler(seen: Observation, consent: Consent): Plan | Setup
   if (service.installed === null || whyForeign !== null) return { ...plan, withdraw: service.withdraw ?? [] };
 
   const mayHaveWorked = sighting.state === 'answers' || sighting.state === 'silent';
-  return { ...plan, replacesWorking: mayHaveWorked && service.changes.length > 0 };
+  const update = { ...plan, replacesWorking: mayHaveWorked && service.changes.length > 0 };
+  return service.fallback === undefined
+    ? update
+    : withFallback(update, service.fallback, sighting, isOrdinary);
 }
 
 /** A restart ends the clients' connections (rule H1), so neither a new unit nor a new release is a reason for one. */
@@ -180,11 +184,6 @@ export function explainNoRevert({ service }: Plan, { code }: Exit): readonly str
       ? 'a former program may not read what the new one has stored'
       : 'a former credential may have been revoked';
   return [`That is because ${change.name} has changed, and ${why}.`];
-}
-
-/** A former credential may have been revoked, and a former release may not read what the new one has stored. */
-function mustNotReturn({ holds, before }: ServiceChange): boolean {
-  return holds === 'release' || (holds !== undefined && Boolean(before));
 }
 
 /** A process finds each of these before it acts. */

@@ -110,6 +110,17 @@ export interface SchedulerService extends Service {
    * again that has refused to act.
    */
   readonly withdraw?: readonly Step[];
+  readonly fallback?: Fallback | undefined;
+}
+
+export type WayBack = Pick<Service, 'changes' | 'revert'>;
+
+/** Keeps the installed values until their successors have been seen to work. */
+export interface Fallback {
+  /** The way back to the values that an interrupted start has saved, if there are any. */
+  readonly saved: WayBack | null;
+  readonly save: Step;
+  readonly forget: Step;
 }
 
 export interface Exit {

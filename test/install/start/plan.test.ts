@@ -321,3 +321,33 @@ test('a mistaken path is refused only if it is new', () => {
   expect(planWith(change('archive-copy'))).toBeInstanceOf(SetupError);
   expect(planWith(change('mem'))).not.toBeInstanceOf(SetupError);
 });
+
+describe('the values that a start replaces', () => {
+  const fallback = { saved: null, save: step('save'), forget: step('forget') };
+  const savedBefore = (name: string) => ({
+    fallback: { ...fallback, saved: { ...change(name), revert: [step('saved values')] } },
+  });
+  const UNLAUNCHED = { code: null, report: '', unlaunched: { missingPath: null } };
+  const texts = (steps: Plan['steps']): readonly string[] => steps.map(({ text }) => text);
+
+  test('are saved until the new ones work, unless they must not return', () => {
+    const { steps, service } = accepted(planFor({ fallback, ...change('mem') }));
+    expect(texts([...steps, ...service.tidy])).toEqual(['prepare', 'save', 'restart', 'forget']);
+    expect(texts(accepted(planFor({ fallback, ...change('artifact-image') })).steps)).not.toContain('save');
+  });
+
+  test.for([FAILED, SILENT])('return if the repeated start finds the scheduler $state', (sighting) => {
+    const plan = accepted(planFor({ ...savedBefore('mem'), sighting }));
+    expect(revertsAfter(plan, UNLAUNCHED)).toBe(true);
+    expect(texts(plan.service.revert)).toEqual(['saved values', 'forget']);
+  });
+
+  test.for<[string, Case]>([
+    ['the new ones work', savedBefore('mem')],
+    ['another release may have run', { ...savedBefore('artifact-image'), sighting: FAILED }],
+    ['a restore follows', { ...savedBefore('mem'), sighting: FAILED, values: { bootstrap: 'restore' } }],
+  ])('are forgotten if %s', ([, given]) => {
+    const plan = accepted(planFor(given));
+    expect([plan.steps[0]?.text, revertsAfter(plan, UNLAUNCHED)]).toEqual(['forget', false]);
+  });
+});
