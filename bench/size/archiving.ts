@@ -8,7 +8,7 @@ import { coreShareOf, type Step, startTable, usedBy } from './steps.ts';
 
 /* The scheduler's CPU time for the archive. A single member leaves the cores idle enough for a steady rate of writes. */
 
-export const FOLLOW_MS = 15_000;
+const FOLLOW_MS = 15_000;
 
 export const archivingOf =
   (builds: readonly Build[], size: SizeOptions): Benchmark =>
@@ -48,12 +48,12 @@ export const archivingOf =
       return figures.results();
     });
 
-export function singleMember({ snapshot }: Data): Shape {
+function singleMember({ snapshot }: Data): Shape {
   const options = [`--initial-snapshot=${snapshot}`];
   return { ...FOR_2_GIB, members: 1, spareAgents: 0, cgroups: 'counting', options };
 }
 
-export async function measureWrites(
+async function measureWrites(
   cluster: OurCluster,
   data: Data,
   note: Note,

@@ -2,22 +2,26 @@ import { clock } from '../../test/wait.ts';
 import { type Build, inTurn } from '../builds.ts';
 import { Figures, type Side } from '../figures.ts';
 import type { Benchmark, Comparison, Note } from '../harness.ts';
-import { FOR_8_GIB, withOurClusters } from '../our-cluster.ts';
+import { FOR_8_GIB } from '../our-cluster.ts';
 import { type PlainCluster, withPlainCluster } from '../plain-cluster.ts';
 import { usageOf } from '../process-usage.ts';
-import { FOLLOW_MS, measureWrites, singleMember } from './archiving.ts';
 import { type RunningFollower, withFollower } from './follower.ts';
 import { type Data, FAILED, type SizeOptions, withData } from './load.ts';
 import { coreShareOf, type Step, startTable, usedBy } from './steps.ts';
 
 /* What `backup follow` costs the host of a plain etcd. */
 
-const CPU: Comparison = { name: 'CPU under load, against a scheduler', unit: '% of a core', aim: 0.5 };
-const IDLE: Comparison = { name: 'CPU when idle', unit: '% of a core', aim: 1, judged: 'value' };
+const CPU: Comparison = { name: 'CPU under load', unit: '% of a core', aim: 0.55 };
+const IDLE: Comparison = { name: 'CPU when idle', unit: '% of a core', aim: 0.5 };
 const RESIDENT: Comparison = { name: 'resident memory under load', unit: 'MB', aim: 120, judged: 'value' };
 const ANONYMOUS: Comparison = { ...RESIDENT, name: 'of that, without the mapped Node.js' };
 const P99: Comparison = { name: 'p99 of writes, against etcd alone', unit: 'ms', aim: 1.1 };
 
+/** Each follower is a new process, and V8 takes this long to optimise its code. */
+const WARM_UP_MS = 60_000;
+const LOAD_MS = 30_000;
+/** After the last write, V8 compacts its heap once. */
+const COOL_DOWN_MS = 30_000;
 /** Long enough for every periodic job of an idle follower but the survey. */
 const IDLE_MS = 30_000;
 
@@ -28,31 +32,17 @@ interface Run {
   readonly note: Note;
 }
 
-/** The scheduler is that of the other build, if there is one. */
 export function benchFollow(builds: readonly Build[], size: SizeOptions): Benchmark {
-  return inPlainEtcd(builds, size, async (run, build, repeats) => {
-    const { etcd, data, figures, note } = run;
+  return inPlainEtcd(builds, size, async (run, _own, repeats) => {
+    const { etcd, note } = run;
 
-    await withOurClusters(builds.slice(-1), singleMember(data), note, async ([ours]) => {
-      await ours.awake(() => ours.awaitArchived());
-
-      const scheduler = async (): Promise<void> => {
-        const { step, failed } = await measureWrites(ours, data, note);
-        const { residentMb } = await usageOf(ours.trial.scheduler().pid ?? Number.NaN);
-        figures.add(FAILED, 'baseline', failed);
-        figures.add(CPU, 'baseline', coreShareOf(step, 'scheduler'));
-        figures.add(RESIDENT, 'baseline', residentMb);
-        figures.add(ANONYMOUS, 'baseline', usedBy(step, 'scheduler').peakMb);
-      };
-      const ways = [
-        () => etcd.awake(async () => void (await sendWrites(run, 'baseline'))),
-        () => etcd.awake(() => withFollower(etcd, build, note, (follower) => measureFollower(run, follower))),
-        () => ours.awake(scheduler),
-      ];
-      for (let repeat = 0; repeat < repeats; repeat += 1) {
-        for (const measure of inTurn(ways, repeat)) await measure();
-      }
-    });
+    const alone = async (): Promise<void> => void (await sendWrites(run, 'baseline', LOAD_MS));
+    const followed = builds.map(
+      (build) => () => withFollower(etcd, build, note, (follower) => measureFollower(run, build, follower)),
+    );
+    for (let repeat = 0; repeat < repeats; repeat += 1) {
+      for (const measure of inTurn([alone, ...followed], repeat)) await etcd.awake(measure);
+    }
   });
 }
 
@@ -89,30 +79,31 @@ function inPlainEtcd(
     );
 }
 
-async function measureFollower(run: Run, { pid, program, awaitArchived }: RunningFollower): Promise<void> {
+async function measureFollower(run: Run, { name }: Build, follower: RunningFollower): Promise<void> {
   const { etcd, figures, note } = run;
+  const { pid, program, awaitArchived } = follower;
 
-  // Unlike the scheduler, each follower is a new process, whose code V8 has yet to optimise.
-  await sendWrites({ ...run, figures: new Figures(() => undefined) }, 'this build');
+  await sendWrites({ ...run, figures: new Figures(() => undefined) }, name, WARM_UP_MS);
 
-  const busy = await program.profile('follow writes', () => sendWrites(run, 'this build'));
-  figures.add(CPU, 'this build', coreShareOf(busy, 'follower'));
-  figures.add(RESIDENT, 'this build', (await usageOf(pid)).residentMb);
-  figures.add(ANONYMOUS, 'this build', usedBy(busy, 'follower').peakMb);
+  const busy = await program.profile('follow writes', () => sendWrites(run, name, LOAD_MS));
+  figures.add(CPU, name, coreShareOf(busy, 'follower'));
+  figures.add(RESIDENT, name, (await usageOf(pid)).residentMb);
+  figures.add(ANONYMOUS, name, usedBy(busy, 'follower').peakMb);
 
   await awaitArchived();
+  await clock.sleep(COOL_DOWN_MS);
   const idle = await program.profile('follow idle', () =>
     startTable(etcd.containers, note)('idle', () => clock.sleep(IDLE_MS)),
   );
-  figures.add(IDLE, 'this build', coreShareOf(idle, 'follower'));
+  figures.add(IDLE, name, coreShareOf(idle, 'follower'));
 }
 
-async function sendWrites({ etcd, data, figures, note }: Run, side: Side): Promise<Step> {
+async function sendWrites({ etcd, data, figures, note }: Run, side: Side, durationMs: number): Promise<Step> {
   const { containers, urls, client } = etcd;
   const tls = [`-identity=${client.identityFile}`, `-ca=${client.caFile}`];
 
   const load = await data.startLoad(containers, urls.join(), '-keys=0', ...tls);
-  const step = await startTable(containers, note)('only writes', () => clock.sleep(FOLLOW_MS), load);
+  const step = await startTable(containers, note)('only writes', () => clock.sleep(durationMs), load);
 
   figures.add(FAILED, side, await load.stop());
   figures.add(P99, side, step.period?.p99Ms ?? Number.NaN);
