@@ -1,5 +1,12 @@
 import { X509Certificate } from 'node:crypto';
-import { type ChannelOptions, Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
+import {
+  type ChannelCredentials,
+  type ChannelOptions,
+  Client,
+  credentials,
+  Metadata,
+  type ServiceError,
+} from '@grpc/grpc-js';
 import { jsonOf, readBody } from '../base/body.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { describeError, hasCode } from '../base/errors.ts';
@@ -35,6 +42,7 @@ import {
   EtcdError,
   type KvHash,
 } from './port.ts';
+import { WrappingCredentials } from './wrapped-socket.ts';
 
 /** The default call deadline. It exceeds etcd's own request timeout, which is 5 s plus two election timeouts. */
 const ETCD_CALL_MS_MAX = 15_000;
@@ -195,7 +203,7 @@ export function openChannel(endpoint: EtcdEndpoint, clock: Clock, options: Chann
     endpoint.url.startsWith('https:') ? (endpoint.identity?.() ?? null) : null;
   const open = (identity: ClientIdentity | null) => ({
     identity,
-    client: connect(endpoint.url, identity, all),
+    client: connect(endpoint, identity, all),
   });
   let current = open(identityOf());
   const closed = new AbortController();
@@ -312,17 +320,21 @@ function unary<Request, Response>(
   });
 }
 
-function connect(url: string, identity: ClientIdentity | null, options: ChannelOptions): Client {
+function connect(endpoint: EtcdEndpoint, identity: ClientIdentity | null, options: ChannelOptions): Client {
+  const { url, wrapSocket } = endpoint;
+  const wrap = (inner: ChannelCredentials): ChannelCredentials =>
+    wrapSocket ? new WrappingCredentials(inner, wrapSocket) : inner;
+
   if (url.startsWith('unix:')) return new Client(url, credentials.createInsecure(), options);
   const { protocol, hostname } = new URL(url);
   const target = targetOf(url);
-  if (protocol !== 'https:') return new Client(target, credentials.createInsecure(), options);
+  if (protocol !== 'https:') return new Client(target, wrap(credentials.createInsecure()), options);
   const pem = (part: keyof ClientIdentity) => (identity?.[part] ? Buffer.from(identity[part]) : null);
   const secure = credentials.createSsl(pem('ca'), pem('key'), pem('cert'), {
     checkServerIdentity: (_name, { raw }) => checkName(new X509Certificate(raw), withoutBrackets(hostname)),
   });
   // grpc-js would send an IP address as the server name, which TLS forbids. etcd ignores the name.
-  return new Client(target, secure, { ...options, 'grpc.ssl_target_name_override': 'etcd' });
+  return new Client(target, wrap(secure), { ...options, 'grpc.ssl_target_name_override': 'etcd' });
 }
 
 function checkName(certificate: X509Certificate, host: string): Error | undefined {

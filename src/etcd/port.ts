@@ -1,6 +1,7 @@
 import { CodedError } from '../base/errors.ts';
 import type { EventList } from './event-list.ts';
 import type { Login } from './login.ts';
+import type { WrapSocket } from './wrapped-socket.ts';
 
 /** A client's private key, its certificate chain, and the CAs that it trusts, all in PEM format. */
 export interface ClientIdentity {
@@ -18,6 +19,8 @@ export interface EtcdEndpoint {
   readonly login?: Login | undefined;
   /** Uses `login` for `https` too, once etcd refuses the certificate's user. */
   readonly logsInWithTls?: true;
+  /** Applied to each TCP connection. */
+  readonly wrapSocket?: WrapSocket | undefined;
 }
 
 /**

@@ -150,9 +150,9 @@ export class WriterSession {
     if (!isCurrent && !this.#isFenced) await storePosition(this.#context, this.#claim, signal);
   }
 
-  readonly #connect: ArchiveAccess['connect'] = (url) => {
+  readonly #connect: ArchiveAccess['connect'] = (url, purpose) => {
     const { access, cluster } = this.#context;
-    const client = checkedClient(access.connect(url), url, cluster);
+    const client = checkedClient(access.connect(url, purpose), url, cluster);
 
     const authState: typeof client.authState = async (signal) => {
       try {

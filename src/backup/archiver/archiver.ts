@@ -1,6 +1,5 @@
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
-import type { StreamClient } from '../../etcd/port.ts';
 import type { Schedule } from '../../protocol/options/schedule.ts';
 import type { Gap } from '../format/documents.ts';
 import type { Archive, Epoch } from '../log/archive.ts';
@@ -19,7 +18,7 @@ import { LogQueue, type Spooling } from './log-queue.ts';
 import { ProofTaker, type SpareHasher } from './proof-taker.ts';
 import { Pruner } from './pruner.ts';
 import { RestoreTester, type RestoreTesterOptions, type VerificationOptions } from './restore-tester.ts';
-import { type ArchiveSource, RevisionWatcher } from './revision-watcher.ts';
+import { type ArchiveSource, RevisionWatcher, type RevisionWatcherOptions } from './revision-watcher.ts';
 import { Shutdown } from './shutdown.ts';
 import type { Spool, SpoolStorage } from './spool.ts';
 import type { Stretch } from './spool-files.ts';
@@ -75,7 +74,7 @@ export interface ArchiverOptions {
   readonly writer?: string;
   /** Lists the members in order of preference. Followers come first, to keep the read load off the leader. */
   readonly members: (signal: AbortSignal) => Promise<readonly ArchiveSource[]>;
-  readonly connect: (url: string) => StreamClient;
+  readonly connect: RevisionWatcherOptions['connect'];
   readonly spare?: SpareHasher | undefined;
   readonly admitFull?: FullTakerOptions['admitFull'];
   readonly pace?: FullTakerOptions['pace'];

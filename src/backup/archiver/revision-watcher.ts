@@ -43,7 +43,8 @@ export interface RevisionWatcherOptions {
   readonly start: bigint;
   /** Lists the members that can be watched, in order of preference. */
   readonly members: (signal: AbortSignal) => Promise<readonly ArchiveSource[]>;
-  readonly connect: (url: string) => StreamClient;
+  /** The answers to a client for the `watch` may come a little late, if that saves CPU. */
+  readonly connect: (url: string, purpose?: 'watch') => StreamClient;
   readonly queue: Pick<LogQueue, 'hasRoom' | 'room' | 'ampleRoom' | 'addRevisions' | 'addGap'>;
   /** Without it, every backlog is replayed. */
   readonly catchUp?: BacklogReader | undefined;
@@ -204,7 +205,7 @@ export class RevisionWatcher {
   /** Watches one member, and rejects if it fails. Resolves when a new watch is needed. */
   async #follow({ url }: ArchiveSource, behindMax: bigint | null, signal: AbortSignal): Promise<Outcome> {
     const { clusterId, connect, queue, leases: entrance = queue, catchUp, clock } = this.#options;
-    const client = connect(url);
+    const client = connect(url, 'watch');
     try {
       const status = await this.#checkedStatus(client, signal);
       const newest = BigInt(status.revision);

@@ -18,6 +18,7 @@ import { describeError } from '../../base/errors.ts';
 import { optionName, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import { createStreamClient } from '../../etcd/stream-client.ts';
+import type { WrapSocket } from '../../etcd/wrapped-socket.ts';
 import type { ArchiveAccess, PlaceAccess } from '../../framework/archiving/archive-access.ts';
 import { ARCHIVE_OPTIONS } from '../../protocol/options/archive-options.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
@@ -36,6 +37,7 @@ import { createSnapshotFile } from './snapshot-file.ts';
 interface UpkeepOptions extends LocationOptions, Pick<SchedulerOptions, 'stateDir' | 'quotaBytes'> {
   readonly archive: string;
   readonly authMs?: number;
+  readonly wrapWatchSocket?: WrapSocket | undefined;
 }
 
 type EtcdConnector = Pick<Connector, 'etcd'> & Partial<Pick<Connector, 'http'>>;
@@ -113,7 +115,10 @@ export async function createArchiveAccess(
     format: ([1, 2, 3] as const).find((format) => format === options.archiveFormat),
     isPaced: true,
     createSnapshotFile: (sizeBytes) => createSnapshotFile(options, sizeBytes),
-    connect: (url) => createStreamClient(connector.etcd(url), clock, connector.http),
+    connect: (url, purpose) => {
+      const wrapSocket = purpose === 'watch' ? options.wrapWatchSocket : undefined;
+      return createStreamClient({ ...connector.etcd(url), wrapSocket }, clock, connector.http);
+    },
     openSpool: async () => {
       const store = await openDirectoryArchiveStore(path.join(options.stateDir, SPOOL_DIRECTORY));
       return {

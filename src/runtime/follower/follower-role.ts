@@ -7,6 +7,7 @@ import { option, readHint, readMessage, sentences } from '../../base/message.ts'
 import type { Clock, Logger } from '../../base/ports.ts';
 import { createHistoryClient } from '../../etcd/history-client.ts';
 import { ETCD_QUOTA_DEFAULT_BYTES } from '../../etcd/quota.ts';
+import type { WrapSocket } from '../../etcd/wrapped-socket.ts';
 import { Follower } from '../../follower/follower.ts';
 import type { FollowerOptions } from '../../follower/follower-ports.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
@@ -14,6 +15,7 @@ import type { ResolvedFollowOptions } from '../../protocol/options/follower-rule
 import { describeRepetition } from '../../protocol/options/option-kinds.ts';
 import { type BackupDisk, diskWarningsOf, watchBackupDisks } from '../archive/backup-disks.ts';
 import { createArchiveAccess } from '../archive/scheduler-archive.ts';
+import { batchReads, READ_PAUSE_MS } from '../http/batch-reads.ts';
 import { EtcdAccessError } from '../http/etcd-access-error.ts';
 import { probeEtcd } from '../http/etcd-probe.ts';
 import { type ExternalEtcd, openExternalEtcd } from '../http/external-etcd.ts';
@@ -40,6 +42,8 @@ interface Parts {
 /** Each look at etcd's users goes through its Raft log. */
 const AUTH_MS = 15_000;
 const PROBE_AGAIN_MS = 2_000;
+/** Whoever has set a shorter `--archive-segment-interval` would notice the pauses between reads. */
+const BATCHING_SEGMENT_MS_MIN = 10 * READ_PAUSE_MS;
 
 /** Runs `etcd-mesos backup follow` until `signal` aborts. Use `exitCodeOf` to map a rejection to an exit code. */
 export async function runFollower(resolved: ResolvedFollowOptions, signal: AbortSignal): Promise<void> {
@@ -131,7 +135,11 @@ async function createAccess({ options, etcd, clock }: Parts): Promise<FollowerOp
   const connector = { etcd: etcd.currentEndpoint, http: etcd.http };
   // etcd may be away now. The quota only caps the default of --archive-full-after.
   const upkeep = { ...options, quotaBytes: ETCD_QUOTA_DEFAULT_BYTES, authMs: AUTH_MS };
-  const access = await createArchiveAccess(upkeep, clock, connector);
+  const mayBatch = options.archiveSegmentIntervalMs >= BATCHING_SEGMENT_MS_MIN;
+  const wrapWatchSocket: WrapSocket | undefined = mayBatch
+    ? (socket) => batchReads(socket, clock)
+    : undefined;
+  const access = await createArchiveAccess({ ...upkeep, wrapWatchSocket }, clock, connector);
 
   return { ...access, takesOverEpoch: options.takeOverEpoch };
 }
