@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, type TestContext, test } from 'vitest';
 import type { FollowerView } from '../../src/protocol/api/follower-view.ts';
 import { type S3Server, s3ServerProgram, startS3Server } from '../contract/archive-store/s3-server.ts';
@@ -48,6 +48,50 @@ test.concurrent('while the store is away, the spool keeps what etcd compacts, al
   await trial.expectComplete(follower, bucket);
   await trial.expectRestores(during, { ...bucket, to: String(during.revision) });
   await follower.awaitHealth(200);
+});
+
+test.concurrent('another location works at once, and the spool waits for the one that it belongs to', async (context) => {
+  const trial = await startTrial(context);
+  const { s3, bucket } = await startBucket(context, trial);
+  const state = { 'state-dir': trial.path('state') };
+  const first = await trial.follow({ ...bucket, ...state });
+
+  s3.signal('SIGKILL');
+  await trial.ledger.write(10);
+  const spooled = await readMoment(trial.member, trial.ledger.writes);
+  await first.awaitView('the writes', ({ archive }) => Number(archive.seenRevision) === spooled.revision);
+  await first.stop();
+  await trial.ledger.write(3);
+  await trial.compact();
+
+  const second = await trial.follow(state);
+  await second.awaitHealth(200);
+  const { archive } = await second.awaitView('the spool', (view) => view.archive.keptSpool !== undefined);
+  expect(archive.keptSpool).toContain('it belongs to another archive');
+  await trial.expectComplete(second);
+  await second.stop();
+
+  await s3.start();
+  const third = await trial.follow({ ...bucket, ...state });
+  await third.awaitView('an empty spool', (view) => view.archive.spooledBytes === 0);
+  await trial.expectRestores(spooled, { ...bucket, to: String(spooled.revision) });
+});
+
+test.concurrent('a deleted archive is waited for, and the advice begins a new one', async (context) => {
+  const trial = await startTrial(context);
+  const state = { 'state-dir': trial.path('state') };
+  await (await trial.follow(state)).stop();
+  rmSync(trial.archive, { recursive: true });
+
+  const waiting = await trial.launchFollower(state);
+  const advice = /--archive-given-up ([\w-]+)/;
+  const { archive } = await waiting.awaitView('the advice', (view) =>
+    advice.test(view.archive.problem ?? ''),
+  );
+  await waiting.stop();
+
+  const [, givenUp = ''] = advice.exec(archive.problem ?? '') ?? [];
+  await trial.expectComplete(await trial.follow({ ...state, 'archive-given-up': givenUp }));
 });
 
 test.concurrent('after a crash of the host, the spool is shown and archived without etcd', async (context) => {

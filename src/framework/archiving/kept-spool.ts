@@ -72,7 +72,12 @@ export async function settleSpool(
         await store.remove(key, signal);
         kept?.delete(key);
         log.info('deleted a spool file whose revisions are archived', { key });
-      } else objections.push(`${key} in ${store.place} is kept, because ${objection}`);
+        continue;
+      }
+
+      const isForeign = stretch !== null && stretch.archiveId !== archive.id;
+      const why = isForeign ? `it belongs to another archive, ${stretch.archiveId}` : objection;
+      objections.push(`${key} in ${store.place} is kept, because ${why}`);
     }
     return objections.length > 1
       ? `${objections[0]}; so are ${objections.length - 1} more`

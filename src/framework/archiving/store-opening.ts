@@ -29,7 +29,7 @@ export async function openKnown(
     if (!(error instanceof ArchiveError) || !NOT_FOUND.has(error.code)) throw error;
     const isMoved = error.code === 'missing' && location !== known.place;
     const refusal = isMoved ? movedError(location, known) : error;
-    const remedy = sentences`If the archive is permanently lost, start a new one with ${option('--archive-given-up', known.id)}.`;
+    const remedy = sentences`If the archive was deleted or is permanently lost, start a new one with ${option('--archive-given-up', known.id)}.`;
     throw new ArchiveError(refusal.code, refusal.message, {
       hint: sentences`${readHint(refusal) ?? ''} ${remedy}`,
     });
