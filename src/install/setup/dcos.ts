@@ -4,8 +4,8 @@ import { isBucket, isValues, type Values } from '../../protocol/options/director
 import { contradiction } from '../../protocol/options/option-reading.ts';
 import { OptionsError } from '../../protocol/options/option-sources.ts';
 import { OPTION_KEYS, type OptionKey, optionSpec } from '../../protocol/options/options.ts';
-import { withPackageKeys } from '../../runtime/dcos/app-options.ts';
 import { merge } from '../../runtime/dcos/package-template.ts';
+import { createPackageWording } from '../../runtime/dcos/package-wording.ts';
 import { packagedFile } from '../../runtime/machine/installation.ts';
 import { readValues, type Setup } from './setup.ts';
 
@@ -24,8 +24,8 @@ export async function packageKeysFor({ archive, archiveCopy }: Setup['given']): 
     archiveS3CredentialsFile: 'archive.s3_credentials_secret',
     masterCaFile: 'mesos.ca_secret',
   };
-  const names = OPTION_KEYS.map((key) => ambiguous[key] ?? `--${optionSpec(key).name}`);
-  return withPackageKeys(names.join('\n'), template).split('\n');
+  const { nameOption } = createPackageWording(template);
+  return OPTION_KEYS.map((key) => ambiguous[key] ?? nameOption(key) ?? `--${optionSpec(key).name}`);
 }
 
 function packageValueOf(key: OptionKey, value: unknown): unknown {

@@ -286,7 +286,7 @@ export function wouldNotWork(name: string, problems: readonly Message[]): SetupE
   });
 }
 
-function harmfulChanges({ wanted, service, sighting }: Observation): readonly string[] {
+function harmfulChanges({ wanted, service, sighting }: Observation): readonly Message[] {
   const before = service.installed?.options;
   // The values of a scheduler that fails may be the mistake that this start takes back.
   if (before == null || sighting.state === 'failed' || service.hasState === false) return [];

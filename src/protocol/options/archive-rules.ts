@@ -8,7 +8,7 @@ import type { GivenOptions } from './options.ts';
 type GivenPlaces = Partial<GivenOptions> & Pick<GivenOptions, PlacePrefix>;
 
 const KEYS = Object.keys(ARCHIVE_OPTIONS) as readonly ArchiveOptionKey[];
-const COPY_HINT = 'Correct --archive-copy, or remove this option.';
+const COPY_HINT = sentences`Correct ${optionName('--archive-copy')}, or remove this option.`;
 
 /** An option without an effect is refused, because its operator does not get the backups that they expect. */
 export function archiveRules(given: GivenOptions): readonly Rule[] {
@@ -39,7 +39,7 @@ export function placeRules(given: GivenPlaces): readonly Rule[] {
         given,
         key,
         sentences`${optionName('--archive')} is not`,
-        'Set --archive, or remove this option.',
+        sentences`Set ${optionName('--archive')}, or remove this option.`,
       ),
     );
   const ofCopy = KEYS.filter((key) => key.startsWith('archiveCopy'));
@@ -68,7 +68,7 @@ function otherKindRules(given: GivenPlaces, place: PlacePrefix): readonly Rule[]
     if (scheme === null || scheme === own) return [];
     const hint =
       place === 'archive'
-        ? `Remove this option, or set --archive ${STORE_KINDS[scheme].example}.`
+        ? sentences`Remove this option, or set ${optionName('--archive')} ${STORE_KINDS[scheme].example}.`
         : COPY_HINT;
     const why = sentences`${optionName(`--${ARCHIVE_OPTIONS[place].name}`)} is ${what}, ${given[place] ?? ''}`;
     return [unused(given, prefixed(place, key), why, hint)];
@@ -76,7 +76,7 @@ function otherKindRules(given: GivenPlaces, place: PlacePrefix): readonly Rule[]
 }
 
 /** A default that is spelled out asks for nothing, and `--initial-snapshot` is read with the options of the archive. */
-function unused(given: GivenPlaces, key: ArchiveOptionKey, why: Message, hint: string): Rule {
+function unused(given: GivenPlaces, key: ArchiveOptionKey, why: Message, hint: Message): Rule {
   const { name, initial } = ARCHIVE_OPTIONS[key];
   const row = PLACE_OPTIONS.find((one) => name.endsWith(`-${one.name}`));
   const isForSnapshot =

@@ -54,7 +54,7 @@ export function diskAndMemoryRules(options: SchedulerOptions): readonly Rule[] {
   const { quotaBytes, diskMb, walDiskMb, memMb, storage, diskType } = options;
   const diskMbMin = neededDiskMb(walDiskMb, quotaBytes);
   const memMbMin = PROCESSES_MB + Math.ceil(quotaBytes / MIB / INDEX_FRACTION);
-  const sandboxHint = 'Remove this option, or set --storage persistent.';
+  const sandboxHint = sentences`Remove this option, or set ${optionName('--storage')} persistent.`;
   return [
     [
       diskMb < diskMbMin,
@@ -64,13 +64,13 @@ export function diskAndMemoryRules(options: SchedulerOptions): readonly Rule[] {
         sentences`A ${formatSize(quotaBytes)} database needs ${DATABASE_COPIES} times its size plus ${besideDatabaseMb(options)}MiB `,
         sentences`for ${walDiskMb === null ? 'the write-ahead log' : 'Raft snapshots'}`,
       ]),
-      'Raise --disk or lower --quota-backend-bytes.',
+      sentences`Raise ${optionName('--disk')} or lower ${optionName('--quota-backend-bytes')}.`,
     ],
     [
       walDiskMb !== null && walDiskMb < LOG_MB,
       '--wal-disk',
       sentences`${optionName('--wal-disk')} is ${formatSize((walDiskMb ?? 0) * MIB)}, but the write-ahead log needs ${LOG_MB}MiB`,
-      'Raise --wal-disk, or omit the option to store the write-ahead log on the database volume.',
+      sentences`Raise ${optionName('--wal-disk')}, or omit the option to store the write-ahead log on the database volume.`,
     ],
     [
       memMb < memMbMin,
@@ -80,7 +80,7 @@ export function diskAndMemoryRules(options: SchedulerOptions): readonly Rule[] {
         sentences`etcd and its supervisor use ${PROCESSES_MB}MiB, `,
         sentences`and the key index takes an eighth of the ${formatSize(quotaBytes)} database quota`,
       ]),
-      'Raise --mem or lower --quota-backend-bytes. Any extra memory is used to cache the database.',
+      sentences`Raise ${optionName('--mem')} or lower ${optionName('--quota-backend-bytes')}. Any extra memory is used to cache the database.`,
     ],
     [
       storage === 'sandbox' && diskType === 'mount',

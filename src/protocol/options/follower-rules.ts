@@ -50,7 +50,7 @@ export function resolveFollowOptions(inputs: OptionInputs, defaultStateDir: stri
 
   const options = withFollowerDefaults(values, defaultStateDir) as FollowOptions;
   const lastEndpoints = entries.get('endpoints')?.lastValue as ResolvedFollowOptions['lastEndpoints'];
-  return { options, warnings: findings.warnings, doubts: findings.doubts, lastEndpoints };
+  return { options, warnings: findings.warnings.map(String), doubts: findings.doubts, lastEndpoints };
 }
 
 /** Throws an `OptionsError` for a bad value, but for no missing one. */

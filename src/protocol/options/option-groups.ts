@@ -1,3 +1,4 @@
+import { type Message, optionName, sentences } from '../../base/message.ts';
 import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { OPTION_KEYS, type OptionKey, optionSpec, type SchedulerOptions } from './options.ts';
 
@@ -23,7 +24,7 @@ export function oneStartFlagsOf(options: SchedulerOptions): readonly string[] {
 }
 
 /** Names the changes with which the scheduler of a cluster that has members does not start. */
-export function forbiddenChanges(before: SchedulerOptions, after: SchedulerOptions): readonly string[] {
+export function forbiddenChanges(before: SchedulerOptions, after: SchedulerOptions): readonly Message[] {
   const fixed = (options: SchedulerOptions): SchedulerOptions => ({
     ...options,
     // ZooKeeper's servers may change.
@@ -35,14 +36,15 @@ export function forbiddenChanges(before: SchedulerOptions, after: SchedulerOptio
   const removed = (['orderKeyFile', 'zkAuthFile'] as const).filter(
     (key) => old[key] !== null && wanted[key] === null,
   );
+  const nameOf = (key: OptionKey): Message => optionName(`--${optionSpec(key).name}`);
   return [
     ...changed.map((key) =>
       key === 'zkState' && old.zkState === null
-        ? `--${optionSpec(key).name} cannot be added while the cluster’s state is in ${old.stateDir}. See docs/reference/scheduler-state.md#move-the-state-to-zookeeper`
-        : `--${optionSpec(key).name} cannot be changed from ${old[key]} to ${wanted[key]}`,
+        ? sentences`${nameOf(key)} cannot be added while the cluster’s state is in ${old.stateDir}. See docs/reference/scheduler-state.md#move-the-state-to-zookeeper`
+        : sentences`${nameOf(key)} cannot be changed from ${String(old[key])} to ${String(wanted[key])}`,
     ),
     ...removed.map(
-      (key) => `--${optionSpec(key).name} cannot be removed, because the cluster’s state needs it`,
+      (key) => sentences`${nameOf(key)} cannot be removed, because the cluster’s state needs it`,
     ),
   ];
 }

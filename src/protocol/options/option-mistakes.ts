@@ -1,4 +1,5 @@
 import { parseDurationMs, SECOND_MS } from '../../base/duration.ts';
+import { optionName, sentences } from '../../base/message.ts';
 import { contradiction, type OptionProblem } from './option-reading.ts';
 import type { SchedulerOptions } from './options.ts';
 
@@ -16,7 +17,7 @@ export function mistakesOf(options: SchedulerOptions): readonly OptionProblem[] 
 function etcdFlagMistakes({ etcdFlags }: SchedulerOptions): readonly OptionProblem[] {
   return [...(etcdFlags ?? '').matchAll(/--([^=]+)=(\S*)/g)].flatMap(([flag, name, value = '']) => {
     const mistake = (why: string, hint: string): readonly OptionProblem[] => [
-      contradiction('--etcd-flags', `--etcd-flags contains ${flag}: ${why}`, hint),
+      contradiction('--etcd-flags', sentences`${optionName('--etcd-flags')} contains ${flag}: ${why}`, hint),
     ];
     if (/["'`$\\]/.test(value))
       return mistake(
@@ -37,8 +38,8 @@ function windowMistakes(options: SchedulerOptions): readonly OptionProblem[] {
   return [
     contradiction(
       '--defragment-window',
-      '--defragment-window has no effect without --defragment-threshold',
-      'Set --defragment-threshold, for example to 50, or remove the window.',
+      sentences`${optionName('--defragment-window')} has no effect without ${optionName('--defragment-threshold')}`,
+      sentences`Set ${optionName('--defragment-threshold')}, for example to 50, or remove the window.`,
     ),
   ];
 }

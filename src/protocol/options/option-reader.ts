@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { hideCredentials } from '../../base/hide-credentials.ts';
+import { type Message, messageFields, optionName, sentences } from '../../base/message.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { isPath } from '../stores/store-kinds.ts';
 import { doubtIgnoredKeys } from './ignored-keys.ts';
@@ -22,6 +23,14 @@ export interface OptionInputs {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** `null` if no options file was specified. */
   readonly file: OptionFile | null;
+  readonly wording?: Wording;
+}
+
+/** For a reader who knows the options neither as flags nor as variables. */
+export interface Wording {
+  /** Returns what the reader has written to set this variable. */
+  readonly nameVariable: (variable: string) => string;
+  readonly render: (message: Message) => string;
 }
 
 export interface ReadOptions<Key extends string> {
@@ -44,12 +53,12 @@ const OTHER_VARIABLES = [
 /** Throws nothing. The caller decides what the findings mean for its command. */
 export function readOptionTable<Key extends string>(
   table: OptionTable<Key>,
-  { argv, environment, file }: OptionInputs,
+  { argv, environment, file, wording }: OptionInputs,
 ): ReadOptions<Key> {
   const findings = createFindings();
   const reading = { table, environment, findings };
   const flags = readFlags(argv, reading);
-  const variables = readEnvironment(reading);
+  const variables = readEnvironment(reading, wording);
   const layers = [
     flags,
     variables.filter(({ isLastResort }) => !isLastResort),
@@ -115,11 +124,15 @@ function pick<Key extends string>(
     findings.warnings.push(describeRepetition(`--${name}`));
     return chosen;
   }
+
+  const flag = optionName(`--${name}`);
   findings.problems.push({
     code: 'conflict',
     where: chosen.where,
-    message: `--${name} is set twice: ${describeEntry(spec, chosen)} but ${describeEntry(spec, other)}`,
-    hint: `Set --${name} only once.`,
+    ...messageFields(
+      sentences`${flag} is set twice: ${describeEntry(spec, chosen)} but ${describeEntry(spec, other)}`,
+    ),
+    hint: sentences`Set ${flag} only once.`,
   });
   return chosen;
 }
@@ -149,7 +162,10 @@ function notePathDoubt(
   doubts.push({ code: 'bad-value', where, message, hint: objection.hint, path: { option, value } });
 }
 
-function readEnvironment<Key extends string>(reading: Reading<Key>): readonly Entry<Key>[] {
+function readEnvironment<Key extends string>(
+  reading: Reading<Key>,
+  wording?: Wording,
+): readonly Entry<Key>[] {
   const { table, environment } = reading;
   const entries: Entry<Key>[] = [];
   for (const name of Object.keys(environment).sort()) {
@@ -162,7 +178,8 @@ function readEnvironment<Key extends string>(reading: Reading<Key>): readonly En
       if (known === null || (known.beside !== undefined && (environment[known.beside] ?? '') === ''))
         continue;
     }
-    const entry = parseRawOption({ source: 'environment', name, where: name, text }, reading);
+    const where = wording?.nameVariable(name) ?? name;
+    const entry = parseRawOption({ source: 'environment', name, where, text }, reading);
     if (entry !== null) entries.push(entry);
   }
   return entries;

@@ -1,5 +1,13 @@
 import { hideCredentials } from '../../base/hide-credentials.ts';
-import { command, type Message, type MessageFields, messageFields, sentences } from '../../base/message.ts';
+import {
+  command,
+  joinMessages,
+  type Message,
+  type MessageFields,
+  messageFields,
+  optionName,
+  sentences,
+} from '../../base/message.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { guessKeyOwner, looksLikeKey } from './ignored-keys.ts';
@@ -20,9 +28,9 @@ export interface OptionProblem extends MessageFields {
 }
 
 /** A combination of values that the scheduler refuses, with the parts of its {@link OptionProblem}. */
-export type Rule = readonly [isBroken: boolean, where: string, message: Message, hint: string];
+export type Rule = readonly [isBroken: boolean, where: string, message: Message, hint: Message];
 
-export function contradiction(where: string, message: Message, hint: string): OptionProblem {
+export function contradiction(where: string, message: Message, hint: Message): OptionProblem {
   return { code: 'contradiction', where, ...messageFields(message), hint };
 }
 
@@ -38,7 +46,7 @@ export interface Doubt extends OptionProblem {
 export interface Findings {
   readonly problems: OptionProblem[];
   readonly doubts: Doubt[];
-  readonly warnings: string[];
+  readonly warnings: Message[];
   /** The settings that were dropped with only a warning. */
   readonly ignored: string[];
 }
@@ -219,8 +227,10 @@ function rewrite(text: string, alias: OptionAlias | null, where: string, { warni
     case 'auto-reseed-2015':
       if (text.trim().toLowerCase() !== 'true') return text;
       warnings.push(
-        `${where}=true is treated as "terminal", because automatic reseeding in the 2015 release could lose ` +
-          'acknowledged writes. Use ETCD_MESOS_AUTO_RESEED or --auto-reseed instead',
+        joinMessages([
+          `${where}=true is treated as "terminal", because automatic reseeding in the 2015 release could lose `,
+          sentences`acknowledged writes. Use the option ${optionName('--auto-reseed')} instead`,
+        ]),
       );
       return 'terminal';
   }
@@ -273,7 +283,7 @@ function badValue(
       code: 'bad-value',
       where,
       message: `${where} is "${excerpt(hideCredentials(text))}": an address must not contain credentials`,
-      hint: 'Write user:password to a file that only the scheduler can read, and set --zk-auth-file to its path.',
+      hint: sentences`Write user:password to a file that only the scheduler can read, and set ${optionName('--zk-auth-file')} to its path.`,
     };
   }
   const shown = isSecret ? 'invalid' : `"${excerpt(hideCredentials(text))}"`;

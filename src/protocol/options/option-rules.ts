@@ -48,13 +48,13 @@ function roleRules(given: GivenOptions): readonly Rule[] {
       group === null,
       '--enforce-group-role',
       sentences`${optionName('--enforce-group-role')} is true, but ${optionName('--group-role')} is ${groupRole === null ? 'not set' : `"${groupRole}"`}`,
-      'Set --group-role (MESOS_ALLOCATION_ROLE on DC/OS) to the group’s role, or remove --enforce-group-role.',
+      sentences`Set ${optionName('--group-role')} (MESOS_ALLOCATION_ROLE on DC/OS) to the group’s role, or remove ${optionName('--enforce-group-role')}.`,
     ],
     [
       group !== null && role !== null && role !== group,
       '--role',
       sentences`${optionName('--role')} is "${role ?? ''}", but the Marathon group requires the role "${group ?? ''}" for quota accounting`,
-      `Remove --role or set it to ${group}. Alternatively, turn off role enforcement for the group.`,
+      sentences`Remove ${optionName('--role')} or set it to ${group ?? ''}. Alternatively, turn off role enforcement for the group.`,
     ],
   ];
 }
@@ -70,7 +70,7 @@ function etcdRules({ heartbeatIntervalMs, electionTimeoutMs, etcdFlags }: Schedu
         sentences`${optionName('--election-timeout')} is ${formatDuration(electionTimeoutMs)}, but must be at least ${formatDuration(minMs)}, `,
         sentences`which is 5 times the ${optionName('--heartbeat-interval')} of ${formatDuration(heartbeatIntervalMs)}`,
       ]),
-      'Raise --election-timeout or lower --heartbeat-interval.',
+      sentences`Raise ${optionName('--election-timeout')} or lower ${optionName('--heartbeat-interval')}.`,
     ],
     // etcd runs without a flag that it does not know, so an option such as `--tls` would be dropped.
     ...(etcdFlags?.match(/(?<=^--| --)[^=]+/g) ?? []).map(
@@ -112,7 +112,7 @@ function timeoutRules(options: SchedulerOptions): readonly Rule[] {
       sentences`${optionName(name)} is ${formatDuration(durationMs)}, but must be at least ${formatDuration(minMs)} `,
       sentences`because ${optionName('--election-timeout')} is ${formatDuration(electionTimeoutMs)}`,
     ]),
-    `Raise ${name}. Otherwise a normal leader election could be mistaken for a failure.`,
+    sentences`Raise ${optionName(name)}. Otherwise a normal leader election could be mistaken for a failure.`,
   ];
   return [
     atLeast('--reseed-timeout', reseedTimeoutMs, 10 * electionTimeoutMs),
@@ -145,13 +145,13 @@ function credentialRules(options: SchedulerOptions): readonly Rule[] {
       options.tlsCaCertificateFile !== null && options.tls !== 'required',
       '--tls-ca-certificate-file',
       sentences`${optionName('--tls-ca-certificate-file')} is set, but ${optionName('--tls')} is not required`,
-      'Set --tls to required, or remove this option.',
+      sentences`Set ${optionName('--tls')} to required, or remove this option.`,
     ],
     [
       options.zkAuthFile !== null && options.zkState === null && !options.masterUrls.some(isZooKeeperUrl),
       '--zk-auth-file',
       sentences`${optionName('--zk-auth-file')} is set, but neither ${optionName('--zk-framework-persist')} nor ${optionName('--master')} has a ZooKeeper address`,
-      'Set --zk-framework-persist zk://<host>:2181/<path>, or remove --zk-auth-file.',
+      sentences`Set ${optionName('--zk-framework-persist')} zk://<host>:2181/<path>, or remove ${optionName('--zk-auth-file')}.`,
     ],
   ];
 }
@@ -171,13 +171,13 @@ function artifactRules(options: SchedulerOptions): readonly Rule[] {
       artifactUri !== null && artifactSha256 === null,
       '--artifact-sha256',
       sentences`${optionName('--artifact-uri')} is set without ${optionName('--artifact-sha256')}`,
-      'Set --artifact-sha256 to the checksum that sha256sum prints for the tarball.',
+      sentences`Set ${optionName('--artifact-sha256')} to the checksum that sha256sum prints for the tarball.`,
     ],
     [
       artifactSha256 !== null && tarball === null,
       '--artifact-sha256',
       sentences`${optionName('--artifact-sha256')} is set without ${optionName('--artifact-uri')} or ${optionName('--artifact-file')}`,
-      'Specify the tarball with --artifact-uri or --artifact-file.',
+      sentences`Specify the tarball with ${optionName('--artifact-uri')} or ${optionName('--artifact-file')}.`,
     ],
     [
       artifactEtcdVersion !== null && tarball === null && artifactImage === null,
@@ -189,7 +189,7 @@ function artifactRules(options: SchedulerOptions): readonly Rule[] {
       artifactImage !== null && artifactUri !== null && artifactEtcdVersion === null,
       '--artifact-etcd-version',
       sentences`${optionName('--artifact-image')} and ${optionName('--artifact-uri')} are set without ${optionName('--artifact-etcd-version')}`,
-      'Set --artifact-etcd-version. The image and the tarball must both contain that version.',
+      sentences`Set ${optionName('--artifact-etcd-version')}. The image and the tarball must both contain that version.`,
     ],
     [
       artifactImage !== null &&
@@ -198,13 +198,13 @@ function artifactRules(options: SchedulerOptions): readonly Rule[] {
         (etcdBinary !== null || etcdctlBinary !== null || artifact === 'checkout'),
       '--artifact-etcd-version',
       sentences`with ${optionName('--artifact-image')} and ${optionName('--artifact-etcd-version')}, members run only from the image and no local etcd is used`,
-      'Remove --artifact-etcd-version, or remove --etcd-binary, --etcdctl-binary and --artifact.',
+      sentences`Remove ${optionName('--artifact-etcd-version')}, or remove ${optionName('--etcd-binary')}, ${optionName('--etcdctl-binary')} and ${optionName('--artifact')}.`,
     ],
     [
       containerizer === 'docker' && artifactImage === null,
       '--containerizer',
       sentences`${optionName('--containerizer')} is "docker", but ${optionName('--artifact-image')} is not set`,
-      'Set --artifact-image, or remove --containerizer.',
+      sentences`Set ${optionName('--artifact-image')}, or remove ${optionName('--containerizer')}.`,
     ],
     [
       artifact === 'checkout' && tarball !== null,
@@ -216,14 +216,14 @@ function artifactRules(options: SchedulerOptions): readonly Rule[] {
       tarball !== null && (etcdBinary !== null || etcdctlBinary !== null),
       etcdBinary === null ? '--etcdctl-binary' : '--etcd-binary',
       sentences`${optionName(tarball ?? '')} specifies a tarball, which contains its own etcd and etcdctl`,
-      'Remove --etcd-binary and --etcdctl-binary.',
+      sentences`Remove ${optionName('--etcd-binary')} and ${optionName('--etcdctl-binary')}.`,
     ],
   ];
 }
 
 function uninstallRules({ destroyData, uninstall }: SchedulerOptions): readonly Rule[] {
   const message = sentences`${optionName('--destroy-data')} is set without ${optionName('--uninstall')}`;
-  const hint = 'Remove --destroy-data, or set --uninstall=true to uninstall the service.';
+  const hint = sentences`Remove ${optionName('--destroy-data')}, or set ${optionName('--uninstall')} to true to uninstall the service.`;
   return [[destroyData === 'true' && uninstall === 'false', '--destroy-data', message, hint]];
 }
 

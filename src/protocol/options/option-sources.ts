@@ -1,5 +1,5 @@
 import { CodedError } from '../../base/errors.ts';
-import { joinDistinctLines, listParts, readMessage } from '../../base/message.ts';
+import { joinDistinctLines, listParts, readMessage, sentences } from '../../base/message.ts';
 import { withDefaults } from './option-defaults.ts';
 import { isConfig, splitFlags } from './option-flags.ts';
 import { mistakesOf } from './option-mistakes.ts';
@@ -49,7 +49,7 @@ const PROBLEMS_SHOWN_MAX = 20;
  * @param needsMaster if not, a missing `--master` is an empty list
  */
 export function resolveOptions(inputs: OptionInputs, { needsMaster = true } = {}): ResolvedOptions {
-  const { environment } = inputs;
+  const { environment, wording } = inputs;
   const { entries, allEntries, findings } = readOptionTable(SCHEDULER_TABLE, inputs);
   const given = collectValues(SCHEDULER_TABLE, entries);
   if (!needsMaster) given['masterUrls'] ??= [];
@@ -61,11 +61,14 @@ export function resolveOptions(inputs: OptionInputs, { needsMaster = true } = {}
   throwIfAny([...packageAppProblems(environment), ...findings.problems]);
   const complete = given as unknown as GivenOptions;
   const options = withDefaults(complete);
-  throwIfAny(validateOptions(complete, options).map((problem) => withOrigin(problem, [...entries.values()])));
-  const mistakes = mistakesOf(options).map(({ message, hint }) => `${message}. ${hint}`);
+  const broken = validateOptions(complete, options);
+  // With a wording, the message itself names each option as its reader has set it.
+  throwIfAny(wording ? broken : broken.map((problem) => withOrigin(problem, [...entries.values()])));
+
+  const mistakes = mistakesOf(options).map((mistake) => sentences`${readMessage(mistake)}. ${mistake.hint}`);
   return {
     options: freezeDeep(options),
-    warnings: [...findings.warnings, ...mistakes, ...warningsOf(options)],
+    warnings: [...findings.warnings, ...mistakes, ...warningsOf(options)].map(wording?.render ?? String),
     doubts: findings.doubts,
   };
 }

@@ -3,8 +3,8 @@ import ajv from 'ajv-draft-04';
 import { hideCredentials } from '../../base/hide-credentials.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { OPTION_KEYS, optionSpec } from '../../protocol/options/options.ts';
-import { withPackageKeys } from './app-options.ts';
 import { defaultsOf, isObject, type JsonObject, merge } from './package-template.ts';
+import { createPackageWording } from './package-wording.ts';
 
 /* Checks options against a package's config.json, as Cosmos does. */
 
@@ -59,11 +59,10 @@ export function describeViolations(
   const errors = validatorOf(schema)(merge(defaultsOf(schema), JSON.parse(JSON.stringify(options))));
   if (errors.length === 0) return [];
 
-  const flags = OPTION_KEYS.map((option) => `--${optionSpec(option).name}`);
-  const keys = withPackageKeys(flags.join('\n'), template).split('\n');
+  const { nameOption } = createPackageWording(template);
   return problemLines(errors, (key, { keyword, data, message, schema: allowed, parentSchema }) => {
-    const flag = flags[keys.indexOf(key)];
-    const name = flag === undefined ? excerpt(key) : `${key} (${flag})`;
+    const option = OPTION_KEYS.find((one) => nameOption(one) === key);
+    const name = option === undefined ? excerpt(key) : `${key} (--${optionSpec(option).name})`;
     if (keyword === 'additionalProperties') return `the DC/OS package has no option ${name}`;
 
     const refusal = `${name} is ${describeValue(key, data)}, which the DC/OS package refuses`;

@@ -11,8 +11,9 @@ import {
 import { createSchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { keepsFailing } from './absent-scheduler.ts';
-import { readPackageValues, withPackageKeys } from './app-options.ts';
+import { readPackageValues } from './app-options.ts';
 import { defaultsOf, type JsonObject, merge } from './package-template.ts';
+import { createPackageWording } from './package-wording.ts';
 
 /* Cosmos checks only the schema of an update. Marathon then ends every old scheduler first, and rolls nothing back. */
 
@@ -72,7 +73,7 @@ function checkOptions(
   const before = resolvedOptions ? read(resolvedOptions) : null;
   if (before === null || 'problems' in before) return skipped('the stored options cannot be read');
   const changes = forbiddenChanges(before.options, after.options);
-  if (changes.length > 0) throw wouldNotStart(withPackageKeys(changes.join('\n'), template));
+  if (changes.length > 0) throw wouldNotStart(changes.map(createPackageWording(template).render).join('\n'));
   return after.warnings;
 }
 
