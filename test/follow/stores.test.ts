@@ -67,7 +67,7 @@ test.concurrent('another location works at once, and the spool waits for the one
   const second = await trial.follow(state);
   await second.awaitHealth(200);
   const { archive } = await second.awaitView('the spool', (view) => view.archive.keptSpool !== undefined);
-  expect(archive.keptSpool).toContain('it belongs to another archive');
+  expect(archive.keptSpool).toContain('another archive, with another key');
   await trial.expectComplete(second);
   await second.stop();
 

@@ -75,9 +75,9 @@ export async function settleSpool(
         continue;
       }
 
-      const isForeign = stretch !== null && stretch.archiveId !== archive.id;
-      const why = isForeign ? `it belongs to another archive, ${stretch.archiveId}` : objection;
-      objections.push(`${key} in ${store.place} is kept, because ${why}`);
+      objections.push(
+        `${key} in ${store.place} is kept, because ${explainKept(stretch, archive, objection)}`,
+      );
     }
     return objections.length > 1
       ? `${objections[0]}; so are ${objections.length - 1} more`
@@ -85,6 +85,12 @@ export async function settleSpool(
   } catch (error) {
     return `spool files are kept, because they cannot be compared with ${archive.store.place}: ${describeError(error)}`;
   }
+}
+
+/** A state directory keeps its spool when the service is given another location. */
+function explainKept(stretch: Stretch | null, archive: Archive, objection: string): string {
+  if (stretch === null) return `${objection}. It may belong to another archive, with another key`;
+  return stretch.archiveId === archive.id ? objection : `it belongs to another archive, ${stretch.archiveId}`;
 }
 
 /** Stores the stretches of ended epochs, and then reads what the archive holds of each stretch's epoch. */
