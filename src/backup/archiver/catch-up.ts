@@ -5,6 +5,7 @@ import type { StreamClient } from '../../etcd/port.ts';
 import { type EtcdBackend, openBackend } from '../backend/backend.ts';
 import { laterOf } from '../backend/revision-key.ts';
 import { HASH_BYTES } from '../backend/snapshot-file.ts';
+import { readWholeFile } from '../bolt/read-whole-file.ts';
 import { ArchiveError } from '../errors.ts';
 import { readLastStored } from '../follow/history-end.ts';
 import { eventsSizeBytes } from '../format/batch.ts';
@@ -147,7 +148,7 @@ export class CatchUp implements BacklogReader {
 /** Reads the file back, so that its hash covers the disk as well as the network. */
 async function openSaved(file: LocalSnapshot, revisionMin: bigint): Promise<EtcdBackend> {
   const hashes = createHashCheck('the snapshot');
-  for await (const part of file.parts()) hashes.update(part);
+  for await (const part of readWholeFile(file)) hashes.update(part);
   hashes.assertSealed();
 
   const readAt: LocalSnapshot['readAt'] = (target, offset) => file.readAt(target, offset);

@@ -9,7 +9,6 @@ export type CreateSnapshotFile = (sizeBytes: number) => Promise<NamelessFile>;
 
 const BLOCK_BYTES = 16;
 const KEY_BYTES = 32;
-const READ_BYTES = 1024 * 1024;
 
 /**
  * A snapshot, or its rest, on the local disk. It is encrypted with a key that only this object has. The cipher detects
@@ -36,13 +35,6 @@ export class LocalSnapshot implements ReadableFile {
 
     target.set(this.#transform(wanted.subarray(0, length), offset));
     return length;
-  }
-
-  async *parts(): AsyncGenerator<Uint8Array, void, undefined> {
-    for (let offset = 0; offset < this.sizeBytes; offset += READ_BYTES) {
-      const part = Buffer.allocUnsafe(READ_BYTES);
-      yield part.subarray(0, await this.readAt(part, offset));
-    }
   }
 
   /** Never rejects. */

@@ -4,6 +4,7 @@ import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { runningClock } from '../../base/running-clock.ts';
 import type { StreamClient } from '../../etcd/port.ts';
+import { readWholeFile } from '../bolt/read-whole-file.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 import { type CreateSnapshotFile, LocalSnapshot } from './local-snapshot.ts';
 import { SnapshotCost, type SnapshotCostOptions } from './snapshot-cost.ts';
@@ -105,7 +106,6 @@ export class SnapshotStream {
       this.#behindMs = Math.max(0, this.#lateMs - chunk.sizeBytes / STEADY_BYTES_PER_MS);
       this.#handedAtMs = null;
     }
-    this.#end.abort();
   }
 
   /** Tells that the reader is not stalled, although it takes nothing new. */
@@ -166,7 +166,7 @@ export class SnapshotStream {
   }
 
   async *#readOverflow({ file, refused }: Overflow): AsyncGenerator<Uint8Array, void, undefined> {
-    for await (const part of file.parts()) {
+    for await (const part of readWholeFile(file)) {
       this.noteProgress();
       yield part;
       this.abandoned.throwIfAborted();

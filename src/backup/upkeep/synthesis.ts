@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/ports.ts';
 import { describeSynthesis } from '../../protocol/released-sentences.ts';
-import type { ReadableFile } from '../bolt/file-port.ts';
+import { readWholeFile } from '../bolt/read-whole-file.ts';
 import { ArchiveError } from '../errors.ts';
 import { type Full, putFull, revisionOf } from '../log/full.ts';
 import type { RestoreOptions } from '../restore/restore-options.ts';
@@ -24,8 +24,6 @@ export interface SynthesisOptions extends Pick<RestoreOptions, 'archive' | 'work
   readonly clock: Clock;
 }
 
-const PIECE_BYTES = 1024 * 1024;
-
 /**
  * Builds a new full backup from the latest full backup and the log, and stores it in the archive. The key-value data is
  * verified against the hashes that the members reported. The call is idempotent and is safe while the archiver is
@@ -44,7 +42,7 @@ export async function synthesizeFull(options: SynthesisOptions): Promise<Synthes
     const reason = describeSynthesis(source.name, plan.atMs);
     const full = await putFull(
       { archive, epoch: plan.ancestry.epoch, generation, clock },
-      { data: piecesOf(file), about: { ...about, reason } },
+      { data: readWholeFile(file), about: { ...about, reason } },
       signal,
     );
     return { full, report };
@@ -57,18 +55,4 @@ async function sourceOf({ full }: RestoreReport, plan: RestorePlan): Promise<Ful
   for await (const one of fullsToTry(plan))
     if (one.name === full.name && one.document.epoch === full.epoch) return one;
   throw new ArchiveError('missing', `full backup ${full.name} is no longer in the archive`);
-}
-
-async function* piecesOf(file: ReadableFile): AsyncGenerator<Uint8Array, void, undefined> {
-  for (let offset = 0; offset < file.sizeBytes; ) {
-    const piece = Buffer.allocUnsafe(Math.min(PIECE_BYTES, file.sizeBytes - offset));
-    const length = await file.readAt(piece, offset);
-    if (length === 0)
-      throw new ArchiveError(
-        'corrupt',
-        `a temporary file is truncated: expected ${file.sizeBytes} bytes, but read ${offset}`,
-      );
-    yield piece.subarray(0, length);
-    offset += length;
-  }
 }

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { readWholeFile } from '../../../src/backup/bolt/read-whole-file.ts';
 import { LocalSnapshot } from '../../../src/backup/snapshot/local-snapshot.ts';
 import { createMemoryWorkDirectory } from '../memory-work-directory.ts';
 
@@ -10,7 +11,7 @@ test('a local snapshot is unreadable on the disk, and can be read back from any 
   for (const part of parts) await snapshot.append(part);
 
   expect(work.left()[0]?.bytes.includes('secret')).toBe(false);
-  expect(Buffer.concat(await Array.fromAsync(snapshot.parts()))).toEqual(plain);
+  expect(Buffer.concat(await Array.fromAsync(readWholeFile(snapshot)))).toEqual(plain);
 
   for (const offset of [1, 15, 16, 17, 4_099, plain.length - 5]) {
     const target = Buffer.alloc(40);
