@@ -12,10 +12,8 @@ test.for(PLATFORMS)(
     const site = await openSite(context, open);
     const hasAgents = name !== 'systemd';
     await startsFirst(site, hasAgents);
-    if (name === 'Marathon') {
-      await knowsItsApp(site);
-      await triesNewMaster(site);
-    }
+    if (name === 'Marathon') await knowsItsApp(site);
+    if (hasAgents) await triesNewMaster(site);
     await leavesWhatWorks(site, hasAgents);
     await changesAnOption(site);
     await removesToken(site, hasAgents);
@@ -68,7 +66,7 @@ async function leavesWhatWorks(
   if (hasAgents) expect(failed(await copyAsPrinted(printed))).toContain('keys of another cluster');
 
   edit({ role: 'other' });
-  expect(failed(await start())).toContain('--role cannot be changed from etcd-role to other');
+  expect(failed(await start())).toContain('"role" cannot be changed from etcd-role to other');
   await run('printf "two\\nlines\\n" >etcd/password');
   edit({ role: undefined, 'etcd-password-file': 'password' });
   expect(failed(await start())).toContain('has several lines');

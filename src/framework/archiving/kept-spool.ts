@@ -8,6 +8,7 @@ import { withoutLosses } from '../../backup/restore/losses.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { HOUR_MS } from '../../base/duration.ts';
 import { describeError } from '../../base/errors.ts';
+import type { Message } from '../../base/message.ts';
 import { objectionToDroppingSpool, type Span } from '../../reconcile/places/last-copies.ts';
 import type { ArchivingOptions } from './shared.ts';
 
@@ -88,9 +89,11 @@ export async function settleSpool(
 }
 
 /** A state directory keeps its spool when the service is given another location. */
-function explainKept(stretch: Stretch | null, archive: Archive, objection: string): string {
+function explainKept(stretch: Stretch | null, archive: Archive, objection: Message): string {
   if (stretch === null) return `${objection}. It may belong to another archive, with another key`;
-  return stretch.archiveId === archive.id ? objection : `it belongs to another archive, ${stretch.archiveId}`;
+  return stretch.archiveId === archive.id
+    ? String(objection)
+    : `it belongs to another archive, ${stretch.archiveId}`;
 }
 
 /** Stores the stretches of ended epochs, and then reads what the archive holds of each stretch's epoch. */

@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { jsonOf } from '../../base/body.ts';
 import { describeError, hasCode } from '../../base/errors.ts';
-import type { Clock } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import { type PublishedView, publishedViewSchema } from '../../protocol/api/view.ts';
@@ -38,7 +37,9 @@ import type {
   WayBack,
 } from './platform.ts';
 import { commandStep, when, writeStep } from './steps.ts';
+import { tryMasterFromAfar } from './try-changes.ts';
 import { findTwin } from './twin-app.ts';
+import type { Waiter } from './waiting.ts';
 
 /* The `dcos` command makes every change. Its settings let us ask Marathon and Cosmos for what it does not show. */
 
@@ -50,14 +51,15 @@ interface Dcos {
   /** `null` if `dcos` does not show its settings. */
   readonly cluster: DcosCluster | null;
   readonly appId: string;
-  readonly clock: Clock;
+  readonly waiter: Waiter;
 }
 
-export async function openDcos(setup: Setup, clock: Clock): Promise<Platform> {
+export async function openDcos(setup: Setup, waiter: Waiter): Promise<Platform> {
+  const { clock } = waiter;
   const cluster = await configuredCluster(process.env).catch((error: unknown) =>
     hasCode(error, 'no-cluster') ? null : Promise.reject(error),
   );
-  const dcos: Dcos = { setup, cluster, appId: path.posix.join('/', setup.options.frameworkName), clock };
+  const dcos: Dcos = { setup, cluster, appId: path.posix.join('/', setup.options.frameworkName), waiter };
   const { look, restarting } = watchApp(
     {
       read: () => readApp(dcos),
@@ -169,6 +171,8 @@ async function inspect(
   const secrets = agentFolder ? { prepare: [], outdated: [], problems: [] } : await inspectSecrets(wanted);
   const problems = [...secrets.problems, ...describeViolations(schema, values, template)];
   if (after !== null && 'problems' in after) problems.push(after.problems);
+  const former = before !== null && 'options' in before ? before.options : null;
+  if (former !== null) problems.push(...(await tryMasterFromAfar(former, wanted.options, dcos.waiter)));
 
   const generated = await inspectGenerated(file, {
     stored,
@@ -205,7 +209,7 @@ async function inspect(
     name: `the DC/OS service ${dcos.appId}`,
     installed: old && {
       fingerprint: settingsOf(old)[`scheduler.${FINGERPRINT}`] || null,
-      options: before !== null && 'options' in before ? before.options : null,
+      options: former,
     },
     twin,
     hasState: null,
@@ -225,7 +229,7 @@ async function inspect(
     tidy: isSame ? generated.write : [],
     revert: [takeBack, ...generated.putBack],
     withdraw: [takeBack],
-    fallback: await inspectFallback(wanted.directory, installedValues, wayBackTo, dcos.clock),
+    fallback: await inspectFallback(wanted.directory, installedValues, wayBackTo, dcos.waiter.clock),
   };
 }
 

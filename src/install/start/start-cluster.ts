@@ -165,5 +165,5 @@ async function openPlatform(
     return await openMarathon(setup, marathon, waiter);
   }
   if (marathon !== undefined) say(`warning: --marathon has no effect, because the directory is for ${name}.`);
-  return name === 'dcos' ? await openDcos(setup, waiter.clock) : await openSystemd(setup, waiter);
+  return name === 'dcos' ? await openDcos(setup, waiter) : await openSystemd(setup, waiter);
 }
