@@ -4,6 +4,7 @@ import { CodedError } from '../base/errors.ts';
 import type { Ids } from '../base/ports.ts';
 import type { ArchiveAccess } from '../framework/archiving/archive-access.ts';
 import type { ArchivingOptions } from '../framework/archiving/shared.ts';
+import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 
 /** What a follower keeps on its own disk. Losing it loses no backup. */
 export interface FollowerState {
@@ -34,6 +35,14 @@ export interface FollowerContext extends FollowerOptions, Omit<ArchivingOptions,
   readonly cluster: FollowedCluster;
   /** Differs from one process to the next, so that the fence holds between two copies of one state. */
   readonly writer: string;
+}
+
+/** What a follower tells a terminal beyond its view. */
+export interface FollowerFacts {
+  /** `null` while no member serves. */
+  readonly etcd: { readonly version: string; readonly dbSizeBytes: number } | null;
+  /** The archive as this process left it when it last stopped writing. */
+  readonly lastWritten: PublishedArchive | null;
 }
 
 /** `backup follow` must not write to this location. */

@@ -40,7 +40,7 @@ export function isArchiving(view: FollowerView): boolean {
   return view.archive.state === 'following' && hasMember(view);
 }
 
-function hasMember({ endpoints }: FollowerView): boolean {
+export function hasMember({ endpoints }: FollowerView): boolean {
   return endpoints.some(({ state }) => state === 'serving');
 }
 

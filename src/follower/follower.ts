@@ -22,7 +22,12 @@ import {
   openFollowedArchive,
 } from './followed-archive.ts';
 import { FollowerMemory } from './follower-memory.ts';
-import { FollowError, type FollowerContext, type FollowerOptions } from './follower-ports.ts';
+import {
+  FollowError,
+  type FollowerContext,
+  type FollowerFacts,
+  type FollowerOptions,
+} from './follower-ports.ts';
 import { LeftSpool } from './left-spool.ts';
 import { setAsideStaleSpool } from './stale-spool.ts';
 import { StandbyCheck } from './standby-check.ts';
@@ -68,6 +73,7 @@ export class Follower {
   readonly #spool: LeftSpool;
   readonly #memory: FollowerMemory;
   #session: WriterSession | null = null;
+  #lastWritten: PublishedArchive | null = null;
   /** Why there is no session. The state `waiting` is a standby's. */
   #wait: Pick<PublishedArchive, 'state' | 'problem'> = { state: 'starting', problem: null };
   /** When the attempt began that has found the store away. */
@@ -139,6 +145,10 @@ export class Follower {
       usersProblem: session?.usersProblem ?? null,
       isTooLargeToHash: cluster.isTooLargeToHash,
     };
+  }
+
+  facts(): FollowerFacts {
+    return { etcd: this.#context.cluster.status, lastWritten: this.#lastWritten };
   }
 
   /** Takes a full backup and verifies it with a test restore. Rejects with an `ArchiveError` unless this is the writer. */
@@ -337,6 +347,7 @@ export class Follower {
       this.#endPins = pins;
     });
     const reason = await this.#session.run(signal);
+    this.#lastWritten = this.#session.view();
     this.#session = null;
     this.#spool.forget();
     cluster.expect(null);

@@ -44,6 +44,9 @@ interface History extends Pick<HistoryEnd, 'clusterId'> {
   position: RaftPosition | null;
 }
 
+/** The problem of an endpoint until its first probe has ended. */
+export const NOT_ASKED = 'it has not answered yet';
+
 const PROBE_MS = 2_000;
 const PROBE_AGAIN_MS = 500;
 const ANSWER_MS_MAX = 5_000;
@@ -64,7 +67,7 @@ export class FollowedCluster {
       url,
       client: null,
       state: 'away',
-      problem: 'it has not answered yet',
+      problem: NOT_ASKED,
       status: null,
       checkedFor: null,
       position: null,
@@ -180,6 +183,11 @@ export class FollowedCluster {
 
   get revision(): bigint {
     return this.members.map(({ revision = 0n }) => revision).reduce(laterOf, 0n);
+  }
+
+  /** That of any member that serves. */
+  get status(): EtcdStatus | null {
+    return this.#select('serving')[0]?.status ?? null;
   }
 
   get isTooLargeToHash(): boolean {

@@ -1,5 +1,10 @@
 import type { Command } from 'commander';
-import { FOLLOWER_FILE, FOLLOWER_TABLE } from '../../protocol/options/follower-options.ts';
+import {
+  FOLLOWER_FILE,
+  FOLLOWER_TABLE,
+  type FollowOptions,
+} from '../../protocol/options/follower-options.ts';
+import type { FollowerTerminal } from '../../runtime/follower/follower-terminal.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
 import { configOption } from '../common/directory-defaults.ts';
 import { addFollowerExample } from '../help/follower-examples.ts';
@@ -33,10 +38,25 @@ async function run(command: Command): Promise<void> {
   const isOwn =
     command.getOptionValueSource('config') === 'cli' || (config !== '' && isFollowerDirectory(config));
   const given = { argv: listTypedFlags(command), environment: process.env };
-  const options = await readFollowOptions(isOwn ? config : undefined, given);
+  const directory = isOwn ? config : undefined;
+  const resolved = await readFollowOptions(directory, given);
+  const terminal = await openTerminal(resolved.options, directory, stop.signal);
 
   const { runFollower } = await import('../../runtime/follower/follower-role.ts');
-  await runFollower(options, stop.signal).finally(endDespiteHungFiles);
+  await runFollower(resolved, stop.signal, terminal).finally(terminal?.close).finally(endDespiteHungFiles);
+}
+
+/** Resolves with `undefined` if the output is the JSON log. Whoever asks for the level `debug` wants that log. */
+async function openTerminal(
+  options: FollowOptions,
+  directory: string | undefined,
+  stopped: AbortSignal,
+): Promise<FollowerTerminal | undefined> {
+  if (!process.stdout.isTTY || options.logLevel === 'debug') return undefined;
+
+  const { prepareReader } = await import('./follower-reader.ts');
+  const { openFollowerTerminal } = await import('../../runtime/follower/follower-terminal.ts');
+  return openFollowerTerminal(options, await prepareReader(options, directory), stopped);
 }
 
 function listTypedFlags(command: Command): readonly string[] {

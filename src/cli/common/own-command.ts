@@ -12,23 +12,27 @@ export function commandLineFor(scheduler: string, command: string): string {
   return `${dcosMode()?.programFor(command) ?? ownProgram()} ${words}`;
 }
 
-/** Returns a command that starts etcd-mesos from the current directory, even if etcd-mesos is not in PATH. */
-function ownProgram(): string {
-  const shortest = (file: string): string => {
-    const relative = path.relative(process.cwd(), file);
-    if (relative.startsWith('..')) return quote(file);
-    // Without a slash, the shell would search PATH.
-    return quote(relative.includes('/') ? relative : `./${relative}`);
-  };
+function fromHere(file: string): string {
+  const relative = path.relative(process.cwd(), file);
+  if (relative.startsWith('..')) return quote(file);
+  // Without a slash, the shell would search PATH.
+  return quote(relative.includes('/') ? relative : `./${relative}`);
+}
+
+/**
+ * Returns a command that starts etcd-mesos, even if etcd-mesos is not in PATH.
+ * @param wordFor turns an absolute path into a word for the shell
+ */
+export function ownProgram(wordFor = fromHere): string {
   const entry = process.argv[1] ?? '';
   // In a release build, the launcher script is next to the entry file.
   const launcher = realPathOf(entry.replace(/\.js$/, ''));
-  if (launcher === null || launcher === entry) return `${shortest(process.execPath)} ${shortest(entry)}`;
+  if (launcher === null || launcher === entry) return `${wordFor(process.execPath)} ${wordFor(entry)}`;
   const name = path.basename(launcher);
   const folders = (process.env['PATH'] ?? '').split(path.delimiter);
   return folders.some((folder) => realPathOf(path.join(folder, name)) === launcher)
     ? name
-    : shortest(launcher);
+    : wordFor(launcher);
 }
 
 /** Resolves symbolic links. Returns `null` if the file does not exist. */

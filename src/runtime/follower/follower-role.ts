@@ -27,6 +27,7 @@ import { StartError } from '../start-error.ts';
 import { openFileStateStore } from '../state/file-state-store.ts';
 import { startFollowerServer } from './follower-server.ts';
 import { loadFollowerState } from './follower-state.ts';
+import type { FollowerTerminal } from './follower-terminal.ts';
 import { openKeyFiles } from './key-files.ts';
 import { createOtherClocks } from './other-clocks.ts';
 
@@ -37,6 +38,7 @@ interface Parts {
   readonly etcd: ExternalEtcd;
   readonly clock: Clock;
   readonly log: Logger;
+  readonly terminal: FollowerTerminal | undefined;
 }
 
 /** Each look at etcd's users goes through its Raft log. */
@@ -46,18 +48,22 @@ const PROBE_AGAIN_MS = 2_000;
 const BATCHING_SEGMENT_MS_MIN = 10 * READ_PAUSE_MS;
 
 /** Runs `etcd-mesos backup follow` until `signal` aborts. Use `exitCodeOf` to map a rejection to an exit code. */
-export async function runFollower(resolved: ResolvedFollowOptions, signal: AbortSignal): Promise<void> {
+export async function runFollower(
+  resolved: ResolvedFollowOptions,
+  signal: AbortSignal,
+  terminal?: FollowerTerminal,
+): Promise<void> {
   const { options, warnings, doubts, lastEndpoints } = resolved;
   const clock = createSystemClock();
   const mistakes = await admitDoubts(doubts, options);
 
-  const log = createLogger({ level: options.logLevel });
+  const log = terminal?.log ?? createLogger({ level: options.logLevel });
   log.info('follower starts', { version: VERSION, build: BUILD_ID, node: process.version, pid: process.pid });
   for (const warning of [...warnings, ...mistakes.map(({ message }) => String(message))])
     log.warn('option', { warning });
 
   try {
-    await connectAndServe({ options, mistakes, clock, log }, signal);
+    await connectAndServe({ options, mistakes, clock, log, terminal }, signal);
   } catch (error) {
     // Release 0.8 read only the last list, so a follower may have run with a wrong one before it.
     const mayBeEarlierList = error instanceof EtcdAccessError && lastEndpoints !== undefined;
@@ -65,7 +71,7 @@ export async function runFollower(resolved: ResolvedFollowOptions, signal: Abort
 
     log.warn('option', { warning: `${describeRepetition('--endpoints')}, because ${error.message}` });
     await connectAndServe(
-      { options: { ...options, endpoints: lastEndpoints }, mistakes, clock, log },
+      { options: { ...options, endpoints: lastEndpoints }, mistakes, clock, log, terminal },
       signal,
     );
   }
@@ -109,6 +115,7 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
     });
 
     const server = await startFollowerServer(follower, options, { store, findings, clock, log });
+    parts.terminal?.observe({ ...server, facts: () => follower.facts() });
     await follow(follower, parts, signal).finally(() => server.close());
   } finally {
     stop.abort();

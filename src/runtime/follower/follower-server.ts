@@ -6,6 +6,7 @@ import { FOLLOWER_SERIES } from '../../follower/follower-metrics.ts';
 import { assessFollower } from '../../follower/follower-status.ts';
 import { createAudit } from '../../framework/api/api-audit.ts';
 import { createFullRequests } from '../../framework/api/full-requests.ts';
+import type { FollowerStatus } from '../../protocol/api/follower-status.ts';
 import { createRegistry } from '../../protocol/api/metric-series.ts';
 import { urlOf } from '../../protocol/launch.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
@@ -28,14 +29,16 @@ export async function startFollowerServer(
   follower: Follower,
   options: FollowOptions,
   { store, findings, clock, log }: ServerParts,
-): Promise<Pick<ApiServer, 'close'>> {
+): Promise<Pick<ApiServer, 'close' | 'port'> & { readonly status: () => FollowerStatus }> {
   const security = await openApiSecurity(
     { ...options, apiToken: null, tls: 'off' },
     { identity: () => null, clock, log },
   );
   const audit = createAudit({ clock, log, append: (entry) => store.append('audit', entry) });
+  const status = (): FollowerStatus =>
+    assessFollower(follower.view(), [...findings(), ...security.warnings()]);
   const app = createFollowerApi({
-    view: () => assessFollower(follower.view(), [...findings(), ...security.warnings()]),
+    view: status,
     fulls: createFullRequests({ clock, fullNow: (reason) => follower.fullNow(reason) }),
     metrics: createRegistry(FOLLOWER_SERIES),
     gate: { policy: async () => ({ ...(await security.policy()), server: 'follower' }), audit },
@@ -50,5 +53,5 @@ export async function startFollowerServer(
   await security.start(port);
   log.info('api listens', { address: listen, port, url: urlOf({ host: listen, port }) });
 
-  return { close: () => server.close().finally(() => security.close()) };
+  return { port, status, close: () => server.close().finally(() => security.close()) };
 }
