@@ -150,11 +150,12 @@ function upkeepOf(
   const isCopy = name === 'copy';
   const policy = policyOf(options, isCopy ? 'archiveCopy' : 'archive');
   const ageClock = cautiousClock(clock);
+  const [schedule, laterMs] = [scheduleOf(options.archiveVerifySchedule), isCopy ? TEST_LATER_MS : 0];
+  const [newest, fulls] = TEST_DIRECTORIES[name];
   // A follower's state directory may share its disk with etcd, which must not find it full.
   const assertRoom = (sizeBytes: number): Promise<void> =>
     assertRoomIn(path.join(stateDir, newest), 'a test restore', sizeBytes);
-  const [schedule, laterMs] = [scheduleOf(options.archiveVerifySchedule), isCopy ? TEST_LATER_MS : 0];
-  const [newest, fulls] = TEST_DIRECTORIES[name];
+
   return {
     limits: {
       segmentMs: Math.max(options.archiveSegmentIntervalMs, isCopy ? COPY_SEGMENT_MS_MIN : 0),
