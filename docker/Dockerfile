@@ -14,6 +14,8 @@ RUN npm ci --ignore-scripts
 COPY LICENSE ./
 COPY scripts scripts
 COPY src src
+COPY docs docs
+COPY examples examples
 RUN node scripts/build.ts && node scripts/image-files.ts /out
 COPY monitoring monitoring
 RUN install -D --mode=644 --target-directory=/out/monitoring monitoring/*

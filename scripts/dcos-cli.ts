@@ -3,6 +3,7 @@ import { glob, mkdir, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { build } from 'esbuild';
 import { BUNDLE } from './bundle.ts';
+import { listManualFiles } from './manual-files.ts';
 import { type ZipEntry, zipOf } from './zip.ts';
 
 const root = path.resolve(import.meta.dirname, '..');
@@ -19,6 +20,7 @@ export async function packDcosCli(zipFile: string): Promise<void> {
     entryOf('plugin.toml', 'src/cli/dcos/plugin.toml', 0o644),
     entryOf('bin/dcos-etcd', 'src/cli/dcos/launcher.sh', 0o755),
     ...programFiles.sort().map((file) => entryOf(`lib/${file}`, `dist/${file}`, 0o644)),
+    ...listManualFiles(root).map((file) => entryOf(file, file, 0o644)),
   ]);
 }
 

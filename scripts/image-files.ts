@@ -1,8 +1,9 @@
-import { chmod, cp, mkdir, symlink, writeFile } from 'node:fs/promises';
+import { chmod, cp, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { machine } from 'node:os';
 import path from 'node:path';
 import { IMAGE_LAYOUT } from '../src/protocol/image-layout.ts';
 import { SECCOMP_SHIMS } from '../src/runtime/artifact/seccomp-shim.ts';
+import { listManualFiles } from './manual-files.ts';
 
 /*
  * Writes what the image has in /opt/etcd-mesos, except etcd, from the current content of dist/:
@@ -24,6 +25,11 @@ await cp(path.join(root, 'dist'), output('lib'), {
 });
 await cp(path.join(root, 'LICENSE'), output('licenses/etcd-mesos/LICENSE'));
 await chmod(output('licenses/etcd-mesos/LICENSE'), 0o644);
+// Written anew, these are readable whatever the clone's umask was.
+for (const file of listManualFiles(root)) {
+  await mkdir(path.dirname(output(file)), { recursive: true });
+  await writeFile(output(file), await readFile(path.join(root, file)));
+}
 // The image runs without a shell, which the launcher needs.
 await cp(output('lib/etcd-mesos.js'), output('lib/etcd-mesos'));
 await mkdir(output('bin'));

@@ -23,6 +23,14 @@ describe('help', () => {
     expect([version.code, version.stdout]).toEqual([0, expect.stringContaining(`etcd-mesos ${VERSION}`)]);
   });
 
+  test('begins with both uses, and ends with a page that is installed', async () => {
+    const overview = await runCli(['--help']);
+    expect(overview.stdout.split('Options:')[0]).toMatch(/Mesos.* init .*kubeadm.* backup follow /s);
+
+    const { stdout } = await runCli(['help', 'backup']);
+    expect(stdout).toMatch(/\nIn the manual:\n {2}\/.*\/docs\/backup\.md\n$/);
+  });
+
   test('lists all scheduler options', async () => {
     const { code, stdout } = await runCli(['scheduler', '--help']);
     expect(code).toBe(0);

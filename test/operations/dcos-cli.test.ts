@@ -98,6 +98,7 @@ describe.skipIf(isSkipped)('the zip', () => {
       const help = await outputOf(name, '--help');
       expect(help).toContain(`Usage: dcos etcd ${name}`);
       expect(help).not.toMatch(/etcd-mesos |--scheduler/);
+      expect(help).toContain(`In the manual:\n  ${at('the plugin/docs')}/`);
     }
   });
 

@@ -9,7 +9,7 @@ export function programWords(): readonly string[] {
   return launcher !== entry() && existsSync(launcher) ? [launcher] : [process.execPath, entry()];
 }
 
-/** Finds a file of the npm package or the clone. The image and the zip of `dcos etcd` have no such files. */
+/** Finds a file of the npm package or the clone. The image and the zip of `dcos etcd` have only the manual. */
 export function packagedFile(name: string): string | undefined {
   return ['../..', '../../..'].map((up) => path.resolve(entry(), up, name)).find((file) => existsSync(file));
 }
