@@ -215,7 +215,7 @@ export const SUITES: readonly Suite[] = [
     timeoutMin: 30,
     maxConcurrency: 3,
     tools: ['kubernetes', 'ca-tools', 'systemd'],
-    covers: ['backup/follow', 'follower', 'framework/archiving'],
+    covers: ['backup/follow', 'cli/help', 'follower', 'framework/archiving'],
   }),
   scenarios('drills/cluster', 'long', {
     covers: ['drills', 'cli/drill', 'framework/drills', 'reconcile/drills', 'runtime/drills'],

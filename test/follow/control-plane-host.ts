@@ -35,7 +35,7 @@ mount -t tmpfs -o mode=755 bin /usr/local/bin`;
 /** Boots a host with a real systemd and no Node.js, on which kubeadm has written /etc/kubernetes. */
 export async function bootControlPlaneHost(
   context: TestContext,
-): Promise<{ operator: Operator; etcdctl: string; startControlPlane: () => Promise<void> }> {
+): Promise<{ operator: Operator; etcdctl: string; s3Port: number; startControlPlane: () => Promise<void> }> {
   skipWithoutKubernetes(context);
   skipWithout(context, 'kubeadm', 'etcdctl', 'systemd-analyze');
   const etcd = releaseFrom(context, 5);
@@ -121,5 +121,5 @@ export async function bootControlPlaneHost(
       await operator.run(`systemctl start ${name}`);
     }
   };
-  return { operator, etcdctl: join(tools, 'etcdctl'), startControlPlane };
+  return { operator, etcdctl: join(tools, 'etcdctl'), s3Port: bucket.s3.port, startControlPlane };
 }

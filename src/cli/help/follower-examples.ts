@@ -9,7 +9,7 @@ import { dcosMode } from '../common/dcos-mode.ts';
 const DIRECTORY = '/etc/etcd-backup';
 const UNIT = 'examples/follower/etcd-mesos-follower.service';
 const ENDPOINT = 'https://127.0.0.1:2379';
-const FIND_DELETION = `etcd-mesos backup log --summary --from '1h ago' --config ${DIRECTORY}`;
+const SUMMARY_HELP = `etcd-mesos backup log --summary --from '1h ago' --config ${DIRECTORY}`;
 
 const EXAMPLES = {
   follow: () => `
@@ -19,10 +19,11 @@ Keep a copy of the key elsewhere, because no backup can be read without it:
     openssl rand -hex 32 >${DIRECTORY}/archive.key
 
 Write ${DIRECTORY}/s3.credentials, as a service lacks your AWS login:
-  aws_access_key_id = …
-  aws_secret_access_key = …
+  aws_access_key_id = YOUR_KEY_ID
+  aws_secret_access_key = YOUR_SECRET
 
-Write ${DIRECTORY}/${FOLLOWER_FILE}. Omit the S3 endpoint for Amazon S3:
+Write ${DIRECTORY}/${FOLLOWER_FILE}. For Amazon S3, omit archive-s3-endpoint and
+archive-s3-path-style:
   {
     "endpoints": "${ENDPOINT}",
     "cacert": "/etc/kubernetes/pki/etcd/ca.crt",
@@ -39,21 +40,24 @@ Write ${DIRECTORY}/${FOLLOWER_FILE}. Omit the S3 endpoint for Amazon S3:
 Try it, until you press Ctrl-C:
   etcd-mesos backup follow --config ${DIRECTORY}
 
-With etcd-mesos in /usr/local/bin or /usr/bin, run it as a service, and check it:
+Run it as a service, which needs etcd-mesos in /usr/local/bin or /usr/bin:
   cp ${packagedFile(UNIT) ?? UNIT} /etc/systemd/system
   systemctl enable --now etcd-mesos-follower
+
+After a few seconds, this shows the first backup:
   etcd-mesos backup status --config ${DIRECTORY}
 
 To bring back what was deleted, see backup undo --help.`,
 
   log: () => `
 Example: find a deletion, and get the command that undoes it:
-  ${FIND_DELETION}`,
+  ${SUMMARY_HELP}`,
 
   undo: () => `
-Example: bring back the Deployment web of the namespace shop. The first command
-finds the deletion, and prints the second with the right revision:
-  ${FIND_DELETION}
+Example: find a deletion, and run the undo that this command prints:
+  ${SUMMARY_HELP}
+
+Or bring back the Deployment web of the namespace shop, as it was at revision 554:
   etcd-mesos backup undo --object deployment/shop/web --to 554 \\
     --config ${DIRECTORY} --endpoints ${ENDPOINT}
 
