@@ -77,6 +77,8 @@ function wordOf(value: string | Buffer | number | bigint): string {
 export type Break = Exclude<HistoryItem, { readonly kind: 'changes' }>;
 
 export function breakText(item: Break): string {
+  if (item.kind === 'gap' && item.isBeforeLog)
+    return `-- The archive's log begins after revision ${item.to}, so earlier changes are not listed.\n`;
   if (item.kind === 'gap')
     return `-- GAP: revisions ${item.from} to ${item.to} are not in the archive's log. Their changes are hidden.\n`;
   const { epoch, parent, revision, atMs } = item;
@@ -88,5 +90,5 @@ export function breakText(item: Break): string {
 
 export const breakJson = (item: Break): object =>
   item.kind === 'gap'
-    ? { ...item, from: String(item.from), to: String(item.to) }
+    ? { kind: item.kind, from: String(item.from), to: String(item.to) }
     : { ...item, revision: String(item.revision) };

@@ -53,7 +53,8 @@ export interface RevisionChanges extends Moment {
 export type HistoryItem =
   | RevisionChanges
   /** Revisions that are not in the log. They may have changed any key. */
-  | { readonly kind: 'gap'; readonly from: bigint; readonly to: bigint }
+  /** `isBeforeLog` is set if the revisions are only older than the whole log, which is no fault. */
+  | { readonly kind: 'gap'; readonly from: bigint; readonly to: bigint; readonly isBeforeLog?: true }
   /** A recovery or a restore began `epoch` with the data of `parent` at `revision`. */
   | {
       readonly kind: 'epoch';
@@ -162,6 +163,15 @@ async function momentOf(
   return { kind: 'revision', revision: revisionOfFull(full), epoch: full.document.epoch };
 }
 
+/** Returns the revision after which the archive is meant to have a log. If its log begins later, something is lost. */
+function findLogBegin({ fulls, runs }: Ancestry): bigint {
+  const oldest = fulls.find(({ isThinned }) => isThinned !== true);
+  if (oldest === undefined) return 0n;
+
+  const fullRevision = revisionOfFull(oldest);
+  return earlierOf(fullRevision, runs[0]?.after ?? fullRevision);
+}
+
 /** Yields the changes of the selected keys, and the gaps and epochs in between, oldest first. */
 export async function* historyOf(
   { ancestry, after, last }: Period,
@@ -177,12 +187,15 @@ export async function* historyOf(
   });
   const forksUpTo = (revision: bigint): HistoryItem[] =>
     forks.splice(0, forks.findLastIndex((fork) => fork.revision <= revision) + 1);
+  const logBeginsAfter = findLogBegin(ancestry);
   let done = after;
   /** Reports the revisions up to `to` as missing, except for those that a recovery skipped when it raised the revision. */
   const skipTo = async function* (to: bigint): AsyncGenerator<HistoryItem, void, undefined> {
     const begins = ancestry.branches.map(({ limit }) => limit).filter((limit) => limit < to);
     for (const begin of [...begins, to]) {
-      if (done < begin) yield { kind: 'gap', from: done + 1n, to: begin };
+      const isBeforeLog = begin <= logBeginsAfter;
+      if (done < begin)
+        yield { kind: 'gap', from: done + 1n, to: begin, ...(isBeforeLog && { isBeforeLog }) };
       yield* forksUpTo(begin);
       done = laterOf(
         done,

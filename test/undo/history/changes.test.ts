@@ -32,7 +32,7 @@ async function story(
   return items
     .map((item) => {
       if (item.kind === 'changes') return String(item.revision);
-      if (item.kind === 'gap') return `gap(${item.from}-${item.to})`;
+      if (item.kind === 'gap') return `${item.isBeforeLog ? 'before' : 'gap'}(${item.from}-${item.to})`;
       return `epoch${item.epoch}(${item.revision}${item.leavesWrites ? ', discards' : ''})`;
     })
     .join(' ');
@@ -130,4 +130,15 @@ test('keys are read from an older full backup if the newest is damaged, and neve
   expect(await valuesAt(model, revision(12))).toEqual({ skipped: 1, revisions: [10n, 11n, 12n, 8n, 9n] });
   model.damage(segment);
   await expect(valuesAt(model, revision(42))).rejects.toMatchObject({ code: 'unreachable' });
+});
+
+test('what is older than the first backup is no gap, but a lost first segment is', async () => {
+  const model = await ModelArchive.create();
+  await model.full(await snapshotOf(puts(2, 5)));
+  const first = await model.log(puts(6, 7));
+  await model.log(puts(8, 9));
+  expect(await story(model, revision(2), HEAD)).toBe('before(2-5) 6 7 8 9');
+
+  model.store.objects.delete(first);
+  expect(await story(model, revision(2), HEAD)).toBe('gap(2-7) 8 9');
 });
