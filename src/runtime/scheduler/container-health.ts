@@ -13,16 +13,16 @@ export interface ContainerHealth {
 }
 
 /**
- * Checks /v1/liveness of the scheduler in this container. Asks the kernel for the scheduler's address, because the
- * configured port may be 0, or the options file may have changed since the start. A container without a scheduler
- * counts as healthy. It runs either a member, which Mesos checks, or a command that needs no check.
+ * Checks /v1/liveness of the scheduler or backup follower in this container. Asks the kernel for its address, because
+ * the configured port may be 0, or the options file may have changed since the start. A container without either
+ * counts as healthy. It runs a member, which Mesos checks, or a command that needs no check.
  */
 export async function checkContainerHealth(): Promise<ContainerHealth> {
-  const pid = await findScheduler();
-  if (pid === null) return { isHealthy: true, reason: 'this container runs no scheduler' };
+  const pid = await findServer();
+  if (pid === null) return { isHealthy: true, reason: 'this container runs no scheduler or follower' };
   const results = await Promise.all((await listeningUrls(pid)).map((url) => probe(`${url}/v1/liveness`)));
   const best = results.find(({ isHealthy }) => isHealthy) ?? results[0];
-  return best ?? { isHealthy: false, reason: 'the scheduler is not listening yet' };
+  return best ?? { isHealthy: false, reason: 'etcd-mesos is not listening yet' };
 }
 
 async function probe(url: string): Promise<ContainerHealth> {
@@ -37,11 +37,11 @@ async function probe(url: string): Promise<ContainerHealth> {
   }
 }
 
-async function findScheduler(): Promise<number | null> {
+async function findServer(): Promise<number | null> {
   const ownMounts = await readlink('/proc/self/ns/mnt');
   for (const pid of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
     const commandLine = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '');
-    if (!/^[^\0]*node\0.*etcd-mesos(\.js)?\0scheduler\0/.test(commandLine)) continue;
+    if (!/^[^\0]*node\0.*etcd-mesos(\.js)?\0(scheduler|backup\0follow)\0/.test(commandLine)) continue;
     // A container that shares the host's PID namespace also sees the schedulers of other containers. Compare mount
     // namespaces to skip those schedulers.
     if ((await readlink(`/proc/${pid}/ns/mnt`).catch(() => null)) === ownMounts) return Number(pid);
