@@ -214,7 +214,7 @@ export const SUITES: readonly Suite[] = [
   scenarios('follow', 'long', {
     timeoutMin: 30,
     maxConcurrency: 3,
-    tools: ['kubernetes', 'ca-tools', 'systemd'],
+    tools: ['kubernetes', 'networking', 'ca-tools', 'systemd'],
     covers: ['backup/follow', 'cli/help', 'follower', 'framework/archiving'],
   }),
   scenarios('drills/cluster', 'long', {

@@ -9,8 +9,6 @@ metadata:
 spec:
   # etcd listens on the host's loopback, and the pod network may be down together with the control plane.
   hostNetwork: true
-  # The variables of a Service named etcd-mesos would be read as options.
-  enableServiceLinks: false
   priorityClassName: system-node-critical
   # Only kube-apiserver turns the class into a number.
   priority: 2000001000
@@ -28,7 +26,8 @@ spec:
         requests: { cpu: 100m, memory: 256Mi }
         # The page cache counts too, so a test restore cannot push out etcd's.
         limits: { cpu: '1', memory: 1Gi }
-      # This asks only the process. A restart does not help when etcd or the storage fails.
+      # The probes must match `listen` and `port` in follower.json. The defaults and 0.0.0.0 do.
+      # This one asks only the process. A restart does not help when etcd or the storage fails.
       livenessProbe:
         httpGet: { host: 127.0.0.1, port: 23410, path: /v1/liveness }
         initialDelaySeconds: 30

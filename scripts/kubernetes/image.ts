@@ -28,6 +28,7 @@ export interface Image {
     readonly Entrypoint?: readonly string[];
     readonly Cmd?: readonly string[];
     readonly User?: string;
+    readonly Env?: readonly string[];
   };
 }
 
