@@ -7,7 +7,7 @@ import {
   FOLLOWER_PREFIX,
   isUncheckedGap,
 } from '../backup/follow/follower-names.ts';
-import { command, sentences, withMessageFields } from '../base/message.ts';
+import { command, commandName, sentences, withMessageFields } from '../base/message.ts';
 import { archiveWarningsOf } from '../framework/view/archive-warnings.ts';
 import { formatWarningsOf } from '../framework/view/format-warnings.ts';
 import type { FollowerStatus } from '../protocol/api/follower-status.ts';
@@ -68,10 +68,15 @@ function placeWarnings(view: FollowerView): readonly Finding[] {
 }
 
 function pinWarnings({ endPins }: FollowerView): readonly Finding[] {
-  return endPins.map((pin) => ({
-    code: 'history-ended',
-    message: sentences`${describeEndPin(pin)}. Once you do not need it, run ${command('backup unpin', pin.name)}`,
-  }));
+  return endPins.map((pin) => {
+    const restore = commandName('restore', `--to pin:${pin.name}`);
+    const unpin = command('backup unpin', pin.name);
+
+    return {
+      code: 'history-ended',
+      message: sentences`${describeEndPin(pin)}. If that was an accident, get the data back with ${restore}. Once you do not need it, run ${unpin}`,
+    };
+  });
 }
 
 function writerConditions(view: FollowerView): readonly Finding[] {

@@ -49,6 +49,7 @@ test('a first run tells each step once, and ends with the next commands', () => 
       '  etcd-mesos backup status',
       'To see what you can restore:',
       '  etcd-mesos backup list',
+      'To bring back what was deleted, see `backup undo` with `--help`.',
     ].join('\n'),
   );
 });

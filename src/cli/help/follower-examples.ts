@@ -40,7 +40,7 @@ archive-s3-path-style:
 Try it, until you press Ctrl-C:
   etcd-mesos backup follow --config ${DIRECTORY}
 
-Run it as a service, which needs etcd-mesos in /usr/local/bin or /usr/bin:
+Run it as a service, which needs a symbolic link to etcd-mesos in /usr/local/bin:
   cp ${packagedFile(UNIT) ?? UNIT} /etc/systemd/system
   systemctl enable --now etcd-mesos-follower
 

@@ -2,7 +2,7 @@ import { againstWhat } from '../../assessment/evidence.ts';
 import { kindOf } from '../../assessment/problems.ts';
 import { laterOf } from '../../backup/backend/revision-key.ts';
 import { formatAge } from '../../base/duration.ts';
-import { command, optionName, sentences } from '../../base/message.ts';
+import { command, commandName, optionName, sentences } from '../../base/message.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { FollowerStatus } from '../../protocol/api/follower-status.ts';
@@ -36,6 +36,7 @@ const NEXT_COMMANDS: readonly Line[] = [
     command: command('backup status'),
   },
   { ...info('To see what you can restore:'), command: command('backup list') },
+  info(sentences`To bring back what was deleted, see ${commandName('backup undo', '--help')}.`),
 ];
 
 /** Tells what a follower does, to somebody who knows etcd and nothing of archives. Each claim rests on its status. */
