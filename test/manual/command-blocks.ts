@@ -63,7 +63,7 @@ export function blocksUnder(page: string, heading: string): readonly CommandBloc
 
 /** The steps for a cluster without a configuration directory. */
 export const stepsByHand = (heading: string): readonly CommandBlock[] =>
-  blocksUnder('docs/without-directory.md', heading);
+  blocksUnder('docs/reference/without-directory.md', heading);
 
 /** What differs from one run to the next. Counts, states and all words must be as shown. */
 const VARYING: readonly (readonly [RegExp, string])[] = [

@@ -128,8 +128,8 @@ test('the examples in docs/dcos.md are valid', () => {
   expectValidExamples('dcos.md');
 });
 
-test('the examples in docs/without-directory.md are valid', () => {
-  expectValidExamples('without-directory.md');
+test('the examples in docs/reference/without-directory.md are valid', () => {
+  expectValidExamples('reference/without-directory.md');
 });
 
 test('--check says what happens to a secret on a cluster without a secret store', () => {
