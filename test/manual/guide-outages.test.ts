@@ -110,7 +110,7 @@ test('docs/lost-site.md rehearses beside the running cluster, which notices noth
 
 test('docs/bare-hosts.md with etcd’s authentication, and the return to Mesos', async (context) => {
   const { operator, mesos, startSite, awaitArchived } = await startGuideCluster(context);
-  for (const user of ['root', 'kubernetes'])
+  for (const user of ['root', 'client', 'kubernetes'])
     await operator.run(`${ETCDCTL} user add ${user} --no-password; ${ETCDCTL} user grant-role ${user} root`);
   await operator.run(`${ETCDCTL} auth enable; etcd-mesos backup now --config ~/etcd`);
   await operator.run(`${ETCDCTL} put greeting authenticated`);
