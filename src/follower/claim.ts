@@ -12,7 +12,7 @@ import { describeError } from '../base/errors.ts';
 import { settleSpool } from '../framework/archiving/kept-spool.ts';
 import { lookAtSpool } from '../framework/archiving/places.ts';
 import { type OwnEpochs, ownEpochsOf } from '../framework/archiving/takeover.ts';
-import { createPlaces, type NewestEpoch } from './followed-archive.ts';
+import { createPlaces, findNewestEpoch, type NewestEpoch } from './followed-archive.ts';
 import type { FollowerContext } from './follower-ports.ts';
 
 /* Makes a follower the writer of an epoch, and ends an epoch whose history etcd no longer has. */
@@ -28,6 +28,8 @@ export interface Claim {
 /** What the last writer appends late still counts while only one empty segment follows it. */
 const FENCE_SEGMENTS = 2;
 const COPY_MS_MAX = 10_000;
+/** A standby looks for a resignation every three seconds, and then reads the archive's end before it fences. */
+const OFFER_MS = 12_000;
 
 /**
  * Fences the last writer (rule F4). Rejects with an `ArchiveError` if another follower has done so since `newest` was
@@ -41,9 +43,43 @@ export async function claimEpoch(
 ): Promise<Claim> {
   const claim = await fenceLog(context, whole, newest, signal);
 
-  const sign = { epoch: claim.epoch.document.epoch, atMs: context.clock.wallMs(), hasEnded: false };
-  await putSign(claim.archive, sign, signal);
+  await sign(context, claim, { hasEnded: false }, signal);
   return claim;
+}
+
+/**
+ * Resigns for a while, and resolves with whether a standby has taken over. This follower's member may be the only one
+ * that has lost the history: with kubeadm, the first host's etcd starts a cluster of its own if its data is gone.
+ */
+export async function offerEpoch(
+  context: FollowerContext,
+  whole: Archive,
+  claim: Claim,
+  signal: AbortSignal,
+): Promise<boolean> {
+  // A standby judges by the archive alone. If that shows no contradiction, it would continue the wrong history.
+  const end = await readHistoryEnd(claim.archive, claim.epoch.document.epoch, signal);
+  const verdict = await context.cluster.compare(end, signal);
+  if (verdict !== null && verdict.kind !== 'other') return false;
+
+  await sign(context, claim, { hasEnded: true }, signal);
+  await context.clock.sleep(OFFER_MS, signal);
+  signal.throwIfAborted();
+
+  const newest = await findNewestEpoch(whole, signal);
+  if (newest?.epoch.hash !== claim.epoch.hash || newest.header?.writer !== context.writer) return true;
+
+  await sign(context, claim, { hasEnded: false }, signal);
+  return false;
+}
+
+async function sign(
+  { clock }: FollowerContext,
+  { archive, epoch }: Claim,
+  { hasEnded }: { readonly hasEnded: boolean },
+  signal: AbortSignal,
+): Promise<void> {
+  await putSign(archive, { epoch: epoch.document.epoch, atMs: clock.wallMs(), hasEnded }, signal);
 }
 
 /** Like {@link claimEpoch}, but leaves no sign of life, so that no standby waits for this follower. */

@@ -10,8 +10,24 @@ import {
 import { command, commandName, sentences, withMessageFields } from '../base/message.ts';
 import { archiveWarningsOf } from '../framework/view/archive-warnings.ts';
 import { formatWarningsOf } from '../framework/view/format-warnings.ts';
+import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { FollowerStatus } from '../protocol/api/follower-status.ts';
 import type { FollowerView } from '../protocol/api/follower-view.ts';
+
+/** The view of a follower that is not the writer. */
+export const NOTHING_ARCHIVED: Omit<PublishedArchive, 'place' | 'id' | 'state' | 'problem'> = {
+  archivedRevision: '0',
+  seenRevision: '0',
+  lagMs: 0,
+  waitingBytes: 0,
+  spooledBytes: 0,
+  lastFull: null,
+  fullWanted: null,
+  nextFullAtMs: null,
+  lastProof: null,
+  lastVerification: null,
+  gaps: [],
+};
 
 /** An operator may have chosen such a location, as for a trial, so these do not make `backup status` fail. */
 const CHOSEN_RISKS: ReadonlySet<Finding['code']> = new Set(['backups-on-own-disk', 'backups-share-disk']);

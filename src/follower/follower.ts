@@ -14,7 +14,16 @@ import { findWriter, WATCH_MS } from '../framework/adoption/living-writer.ts';
 import { SIGN_MS } from '../framework/archiving/life-keeper.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { FollowerView } from '../protocol/api/follower-view.ts';
-import { beginNextEpoch, type Claim, claimEpoch, endEpoch, readClaimedEnd, storePosition } from './claim.ts';
+import {
+  beginNextEpoch,
+  type Claim,
+  claimEpoch,
+  endEpoch,
+  offerEpoch,
+  readClaimedEnd,
+  storePosition,
+} from './claim.ts';
+import { EpochPauses } from './epoch-pauses.ts';
 import {
   createFollowedArchive,
   findNewestEpoch,
@@ -28,6 +37,7 @@ import {
   type FollowerFacts,
   type FollowerOptions,
 } from './follower-ports.ts';
+import { NOTHING_ARCHIVED } from './follower-status.ts';
 import { LeftSpool } from './left-spool.ts';
 import { setAsideStaleSpool } from './stale-spool.ts';
 import { StandbyCheck } from './standby-check.ts';
@@ -40,31 +50,15 @@ import { WriterSession } from './writer-session.ts';
  *   ├───────────────────────────────────────  standby                   pin its end, begin an epoch ───────┘     │
  *   └──────────────────────────────────────────────────────────── fenced, or etcd has another history ◄──────────┘
  *
+ * Before it ends an epoch, a follower offers it to a standby whose member still has that history.
  * While etcd is away, a follower with a spool also watches and fences, stores the spool, and starts again.
  */
 
 const RETRY_FIRST_MS = 500;
 const RETRY_MAX_MS = 10_000;
 const CHECK_MS = 100;
-/** Each new epoch costs etcd a snapshot. If they follow each other within the longest pause, the pauses double. */
-const EPOCH_PAUSE_FIRST_MS = 1_000;
-const EPOCH_PAUSE_MAX_MS = 300_000;
 /** No sign of life has this epoch. */
 const NO_EPOCH = 0;
-
-const NOTHING_ARCHIVED: Omit<PublishedArchive, 'place' | 'id' | 'state' | 'problem'> = {
-  archivedRevision: '0',
-  seenRevision: '0',
-  lagMs: 0,
-  waitingBytes: 0,
-  spooledBytes: 0,
-  lastFull: null,
-  fullWanted: null,
-  nextFullAtMs: null,
-  lastProof: null,
-  lastVerification: null,
-  gaps: [],
-};
 
 /** `backup follow`: archives an etcd that somebody else runs. */
 export class Follower {
@@ -72,6 +66,7 @@ export class Follower {
   readonly #standbyCheck: StandbyCheck;
   readonly #spool: LeftSpool;
   readonly #memory: FollowerMemory;
+  readonly #pauses = new EpochPauses();
   #session: WriterSession | null = null;
   #lastWritten: PublishedArchive | null = null;
   /** Why there is no session. The state `waiting` is a standby's. */
@@ -79,8 +74,6 @@ export class Follower {
   /** When the attempt began that has found the store away. */
   #awaySinceMs = 0;
   #epoch: number | null = null;
-  /** How many sessions in a row have soon ended because etcd had another history. */
-  #shortSessions = 0;
   #endPins: readonly Pin[] = [];
   /** Whether this process has been a writer or a standby. Its options have worked then, so no error ends it. */
   #hasStarted = false;
@@ -172,7 +165,7 @@ export class Follower {
   /** Resolves with `null` if another follower writes, or if what it has seen is out of date. */
   async #becomeWriter(signal: AbortSignal): Promise<Claim | null> {
     const context = this.#context;
-    const { cluster, clock, log } = context;
+    const { cluster, clock } = context;
     if (this.#wait.state !== 'away') this.#awaySinceMs = clock.monotonicMs();
 
     await this.#spool.look(signal);
@@ -195,17 +188,35 @@ export class Follower {
     await setAsideStaleSpool(context, claim.archive, signal);
     this.#spool.forget();
 
-    let reason = this.#findKnownEnd(newest);
-    if (reason === null) {
-      const verdict = await cluster.compare(await readClaimedEnd(context, claim, signal), signal);
-      if (verdict === null) return null;
-      if (verdict.kind === 'same' || (verdict.kind === 'unchecked' && !this.#standbyCheck.isInDoubt))
-        return claim;
-      ({ reason } = verdict);
+    const knownEnd = this.#findKnownEnd(newest);
+    if (knownEnd !== null) return await this.#replaceEpoch(archive, claim, knownEnd, signal);
+
+    const verdict = await cluster.compare(await readClaimedEnd(context, claim, signal), signal);
+    if (verdict === null) return null;
+    if (verdict.kind === 'same' || (verdict.kind === 'unchecked' && !this.#standbyCheck.isInDoubt))
+      return claim;
+
+    return await this.#replaceEpoch(archive, claim, verdict.reason, signal);
+  }
+
+  /** Resolves with `null` if a standby takes over instead. */
+  async #replaceEpoch(
+    archive: Archive,
+    claim: Claim,
+    reason: string,
+    signal: AbortSignal,
+  ): Promise<Claim | null> {
+    const context = this.#context;
+    const { epoch } = claim.epoch.document;
+    const atMs = context.clock.wallMs();
+
+    this.#show('starting', `etcd has another history, and a standby may still see the old one (${reason})`);
+    if (await offerEpoch(context, archive, claim, signal)) {
+      this.#standbyCheck.hasRival = true;
+      return null;
     }
 
-    const atMs = clock.wallMs();
-    log.warn('etcd has another history, so a new epoch begins', { epoch: epoch + 1, reason });
+    context.log.warn('etcd has another history, so a new epoch begins', { epoch: epoch + 1, reason });
     this.#show('starting', `building a full backup at the end of epoch ${epoch}`);
     await endEpoch(context, claim, signal);
     this.#endPins = await readEndPins(archive, signal);
@@ -353,17 +364,11 @@ export class Follower {
     cluster.expect(null);
 
     this.#ended = reason === null ? null : { epoch, reason };
-    const wasShort = reason !== null && clock.monotonicMs() - startMs < EPOCH_PAUSE_MAX_MS;
-    await this.#pauseBetweenEpochs(wasShort, signal);
-  }
-
-  async #pauseBetweenEpochs(wasShort: boolean, signal: AbortSignal): Promise<void> {
-    this.#shortSessions = wasShort ? this.#shortSessions + 1 : 0;
-    const pauseMs = backoffMs(this.#shortSessions - 1, EPOCH_PAUSE_FIRST_MS, EPOCH_PAUSE_MAX_MS);
+    const pauseMs = this.#pauses.noteSession(clock.monotonicMs() - startMs, reason !== null);
     if (pauseMs === 0) return;
 
     this.#show('starting', `etcd’s history has changed again, so the next epoch waits ${formatAge(pauseMs)}`);
-    await this.#context.clock.sleep(pauseMs, signal);
+    await clock.sleep(pauseMs, signal);
   }
 
   #onFailure(error: unknown): void {

@@ -141,3 +141,22 @@ test.concurrent('a standby shows the backups and their writer, and is not health
   );
   await second.awaitHealth(503);
 });
+
+test.concurrent('a standby goes on with the majority when the writer’s member starts alone without its data', async (context) => {
+  const trial = await startTrial(context, { size: 3 });
+  const { first, second } = await startPair(trial);
+  const { member } = trial;
+  await trial.writeAndArchive(first);
+
+  await member.stop();
+  member.deleteData();
+  await member.start();
+  await second.awaitRole('writer');
+  await first.awaitView(
+    'the objection',
+    ({ archive }) => archive.problem?.includes('are not archived') === true,
+  );
+
+  await member.stop();
+  await trial.expectComplete(second);
+});

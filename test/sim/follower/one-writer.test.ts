@@ -92,27 +92,62 @@ test('a fenced writer becomes a standby, even if etcd is idle', async () => {
   expect(second.isWriter).toBe(true);
 });
 
-test('a standby reports that it is not archived while the writer’s only member is emptied', async () => {
-  const { world, first, second } = createPair();
-  const readState = (): unknown => second.follower?.view().archive.state;
-  first.etcd = new FollowedEtcd(1);
-  first.etcd.serve(world.etcd.current);
-  world.etcd.write(10);
-  await startAs(world, first, 'writer');
-  await startAs(world, second, 'standby');
+describe('if only the writer’s member is emptied', () => {
+  async function emptyWritersMember(): Promise<ReturnType<typeof createPair>> {
+    const { world, first, second } = createPair();
+    first.etcd = new FollowedEtcd(1);
+    first.etcd.serve(world.etcd.current);
+    world.etcd.write(10);
+    await startAs(world, first, 'writer');
+    await startAs(world, second, 'standby');
 
-  world.checks.replacements += 1;
-  first.etcd.serve(world.etcd.createEmpty());
-  await world.runUntil('the standby objects', () => readState() === 'refused', 120_000);
-  for (let seconds = 0; seconds < 30; seconds += 1) {
-    await world.run(1_000);
-    expect(second.follower?.view().archive.problem).toContain('these endpoints are not archived');
+    first.etcd.serve(world.etcd.createEmpty());
+    return { world, first, second };
   }
 
-  world.checks.replacements += 1;
-  first.stop();
-  expect(await world.awaitWriter()).toBe(second);
-  await world.checks.assertAtEnd(world.archive, world.etcd.current);
+  test('a standby goes on with the epoch, and the former writer is not healthy', async () => {
+    const { world, first, second } = await emptyWritersMember();
+
+    await world.run(15_000, 5);
+    expect(second.isWriter).toBe(true);
+    await world.run(300_000, 20);
+
+    expect(await world.awaitWriter()).toBe(second);
+    expect(second.follower?.view()).toMatchObject({ epoch: 1, endPins: [] });
+    expect(first.isHealthy).toBe(false);
+    expect(first.refusal).toContain('One member may have been emptied');
+    await world.checks.assertAtEnd(world.archive, world.etcd.current);
+
+    first.etcd.serve(world.etcd.current);
+    await startAs(world, first, 'standby');
+  });
+
+  test('its follower gives way again when it is the first to notice a later takeover', async () => {
+    const { world, first, second } = await emptyWritersMember();
+    await world.runUntil('the former writer is refused', () => first.refusal !== null, 120_000);
+
+    second.kill();
+    const hasClaimed = (): boolean =>
+      first.follower?.view().archive.problem?.includes('a standby may') === true;
+    await world.runUntil('the former writer claims the epoch', hasClaimed, 120_000);
+    second.start();
+    await world.run(120_000, 10);
+
+    expect(await world.awaitWriter()).toBe(second);
+    expect(second.follower?.view()).toMatchObject({ epoch: 1, endPins: [] });
+  });
+
+  test('a standby that was away meanwhile reports that it is not archived', async () => {
+    const { world, first, second } = await emptyWritersMember();
+    world.checks.replacements += 1;
+    second.freeze();
+    await world.run(30_000);
+    second.start();
+
+    await world.runUntil('the standby objects', () => second.refusal !== null, 120_000);
+    expect(second.isHealthy).toBe(false);
+    expect(first.follower?.view()).toMatchObject({ role: 'writer', epoch: 2, endPins: [{ epoch: 1 }] });
+  });
 });
 
 test('a follower that waits for etcd shows the latest cause', async () => {
