@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { quote } from '../../base/shell-quote.ts';
 import { FOLLOWER_FILE, UNIT_STATE_DIR } from '../../protocol/options/follower-options.ts';
 import { packagedFile } from '../../runtime/machine/installation.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
@@ -41,7 +42,7 @@ Try it, until you press Ctrl-C:
   etcd-mesos backup follow --config ${DIRECTORY}
 
 Run it as a service, which needs a symbolic link to etcd-mesos in /usr/local/bin:
-  cp ${packagedFile(UNIT) ?? UNIT} /etc/systemd/system
+  cp ${quote(packagedFile(UNIT) ?? UNIT)} /etc/systemd/system
   systemctl enable --now etcd-mesos-follower
 
 After a few seconds, this shows the first backup:
