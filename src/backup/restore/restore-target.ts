@@ -2,7 +2,13 @@ import { formatAge, parseDurationMs } from '../../base/duration.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import { isFullName } from '../format/object-keys.ts';
 import { RestoreError } from './restore-error.ts';
-import { findLocalOffset, listOffsets, readWrittenTime, type WrittenTime } from './written-time.ts';
+import {
+  listLocalOffsets,
+  listOffsets,
+  readWrittenTime,
+  type WrittenTime,
+  withYear,
+} from './written-time.ts';
 
 export type RestoreTarget = MomentTarget | BackupTarget;
 export type MomentTarget =
@@ -34,7 +40,7 @@ export function withAbsoluteTime(text: string, nowMs: number): string {
 
   const [, amount] = /^(\d.{0,40}[a-z]) +ago$/i.exec(text.trim()) ?? [];
   // `1 30m` could mean an hour and a half, and `1M` a month.
-  if (amount === undefined || /[\d.] +[\d.]|^[\d. ]+M(?![a-zA-Z])/.test(amount)) return text;
+  if (amount === undefined || /[\d.] +[\d.]|^[\d. ]+M(?![a-zA-Z])/.test(amount)) return withYear(text, nowMs);
   const short = amount
     .toLowerCase()
     .replace(/ *(?=(sec|second|min|minute|hour|day|week)s?\b)(.)[a-z]*/g, '$2');
@@ -66,8 +72,10 @@ export function parseTarget(text: string): RestoreTarget {
 
 /** This machine's offset would be a wrong guess for a time that names another zone. */
 function adviseOffset({ local, zone }: WrittenTime): string {
-  if (zone === undefined)
-    return `Add an offset. In this machine’s time zone, that is ${local}${findLocalOffset(local)}.`;
+  if (zone === undefined) {
+    const here = listLocalOffsets(local).map((offset) => `${local}${offset}`);
+    return `Add an offset. In this machine’s time zone, that is ${here.join(' or ') || 'a time that the clocks skip'}.`;
+  }
 
   const meanings = listOffsets(zone).map((offset) => `${local}${offset}`);
   return `Write the offset of ${zone} instead: ${meanings.join(' or ') || `${local}+HH:MM`}.`;

@@ -1,3 +1,5 @@
+import { DAY_MS, MINUTE_MS } from '../../base/duration.ts';
+
 /* Reads a time as `date`, Helm, journalctl, psql and git print it. */
 
 export interface WrittenTime {
@@ -27,6 +29,8 @@ const FORMS = [
   `${DAY} ${MONTH} ${YEAR} ${CLOCK}${ZONE}`,
   `${DAY} ${MONTH} ${CLOCK}${ZONE} ${YEAR}`,
 ].map((form) => new RegExp(`^${WEEKDAY}${form}$`, 'i'));
+
+const WITHOUT_YEAR = new RegExp(`^${MONTH} +${DAY} ${CLOCK}$`, 'i');
 
 /** The names in the time zone database. Some stand for several offsets. */
 const ZONE_NAMES: Readonly<Record<string, string>> = {
@@ -93,11 +97,30 @@ export function readWrittenTime(text: string): WrittenTime | null {
   return { local, offset: zone === undefined ? null : findOffset(zone, local), zone };
 }
 
-/** The offset that this machine's time zone has at that local time. */
-export function findLocalOffset(local: string): string {
-  const minutes = -new Date(local).getTimezoneOffset();
+/** The offsets that this machine's time zone has at that local time: two or none in the hour when its clocks change. */
+export function listLocalOffsets(local: string): readonly string[] {
+  const asUtcMs = Date.parse(`${local}Z`);
+  const minutesAt = (atMs: number): number => -new Date(atMs).getTimezoneOffset();
+  const nearby = new Set([minutesAt(asUtcMs - DAY_MS), minutesAt(asUtcMs + DAY_MS)]);
+
+  return [...nearby]
+    .filter((minutes) => minutesAt(asUtcMs - minutes * MINUTE_MS) === minutes)
+    .map(formatOffset);
+}
+
+function formatOffset(minutes: number): string {
   const size = Math.abs(minutes);
   return `${minutes < 0 ? '-' : '+'}${pad(Math.floor(size / 60))}:${pad(size % 60)}`;
+}
+
+/** journalctl leaves the year out by default. Returns any other text unchanged. */
+export function withYear(text: string, nowMs: number): string {
+  if (!WITHOUT_YEAR.test(text.trim())) return text;
+
+  const year = new Date(nowMs + DAY_MS).getUTCFullYear();
+  const local = readWrittenTime(`${text} ${year}`)?.local;
+  const isAhead = Date.parse(`${local}Z`) > nowMs + DAY_MS;
+  return `${text.trim()} ${isAhead ? year - 1 : year}`;
 }
 
 export function listOffsets(zoneName: string): readonly string[] {

@@ -25,6 +25,8 @@ test.for([
 test.for([
   ['2027-01-04 14:07', '2027-01-04T14:07+01:00'],
   ['Sun Jul  4 14:07:00 2027', '2027-07-04T14:07:00+02:00'],
+  ['2026-10-25 02:30', '2026-10-25T02:30+02:00 or 2026-10-25T02:30+01:00'],
+  ['2026-03-29 02:30', 'a time that the clocks skip'],
 ])('proposes the local offset for %s', ([text = '', proposal = '']) => {
   vi.stubEnv('TZ', 'Europe/Berlin');
   expect(() => parseTarget(text)).toThrow(
@@ -56,5 +58,15 @@ test.for([
   vi.stubEnv('TZ', zone);
   expect(() => parseTarget(text)).toThrow(
     expect.objectContaining({ hint: expect.stringContaining(meaning) }),
+  );
+});
+
+test.for([
+  ['Jan 04 14:07:00', '2027-01-04T14:07:00+01:00'],
+  ['Dec 31 23:00:00', '2026-12-31T23:00:00+01:00'],
+])('proposes the year too for journalctl’s %s', ([text = '', proposal = '']) => {
+  vi.stubEnv('TZ', 'Europe/Berlin');
+  expect(() => parseTarget(withAbsoluteTime(text, Date.parse(MOMENT)))).toThrow(
+    expect.objectContaining({ hint: expect.stringContaining(proposal) }),
   );
 });
