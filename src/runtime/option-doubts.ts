@@ -5,7 +5,7 @@ import { commandName, type Message, option, sentences } from '../base/message.ts
 import type { Doubt } from '../protocol/options/option-reading.ts';
 import { throwIfAny } from '../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../protocol/options/options.ts';
-import { showsArchive } from './archive/archive-presence.ts';
+import { lookForArchive } from './archive/archive-presence.ts';
 import { type LocationOptions, placeOf } from './archive/scheduler-places.ts';
 import { readKnownArchive } from './follower/follower-state.ts';
 import { createSystemClock } from './machine/clock.ts';
@@ -24,13 +24,23 @@ export async function admitDoubts(
 ): Promise<readonly Finding[]> {
   const unexcused = doubts.filter(({ path }) => path === undefined || !mayHaveBeenUsed(path.value));
   if (unexcused.length > 0 && !(await hasArchive(options))) throwIfAny(unexcused);
-  // One location's backups do not excuse the other's path.
+
+  // One location's backups excuse neither the other's path, nor that a new one would lack its key.
   throwIfAny(unexcused.filter(({ path }) => path?.option === 'archive' || path?.option === 'archiveCopy'));
+  const ofCopysKey = doubts.filter(({ keyOf }) => keyOf !== undefined && options[`${keyOf}KeyFile`] === null);
+  if (ofCopysKey.length > 0 && (await hasNewCopyWithoutKey(options))) throwIfAny(ofCopysKey);
 
   return doubts.map((doubt) => ({
     code: 'option-mistaken',
     message: sentences`${doubt.message}. ${adviseAfterUse(doubt, options)}`,
   }));
+}
+
+async function hasNewCopyWithoutKey(options: ServiceOptions): Promise<boolean> {
+  if (options.archiveCopy === null || options.archiveCopyKeyFile !== null) return false;
+
+  const location = placeOf(options.archiveCopy, options, 'archiveCopy');
+  return (await lookForArchive(location, createSystemClock())) === 'absent';
 }
 
 /** Once backups have been written with a mistake, merely correcting it would stop them or leave them behind. */
@@ -55,5 +65,5 @@ export async function hasArchive(options: ServiceOptions): Promise<boolean> {
   const location = placeOf(options.archive, options);
   const known = await readKnownArchive(options.stateDir).catch(() => null);
   const isRemembered = known === null ? hasState : known.place === location.archive;
-  return isRemembered || (await showsArchive(location, createSystemClock()));
+  return isRemembered || (await lookForArchive(location, createSystemClock())) === 'present';
 }

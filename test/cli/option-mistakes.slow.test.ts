@@ -5,8 +5,12 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, type TestContext, test } from 'vitest';
+import { FOLLOWER_PREFIX } from '../../src/backup/follow/follower-names.ts';
+import { createArchive } from '../../src/backup/log/archive.ts';
 import { variableOf } from '../../src/protocol/options/options.ts';
+import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { openFileStateStore } from '../../src/runtime/state/file-state-store.ts';
+import { never } from '../backup/sample-log.ts';
 import { PROGRAM } from '../built-program.ts';
 import { temporaryDirectory } from '../proxy/proxy-process.ts';
 import { until } from '../wait.ts';
@@ -190,6 +194,31 @@ test('a follower that has run before keeps to its last endpoints if the earlier 
   expect(output).toContain('--endpoints is set twice');
   expect(output.split('set twice')[1]).toContain(NOWHERE);
 });
+
+test.for(['archive-keyfile', 'archive-copy-keyfile'])(
+  'with a misspelt %s, an archive goes on, but gets no new second location',
+  async (name, context) => {
+    const home = temporaryDirectory(context);
+    await createArchiveIn(join(home, 'backups'));
+    const service = SERVICES.at(-1) ?? expect.unreachable();
+    const settings: readonly Setting[] = [
+      { source: 'variable', name, value: 'archive.key' },
+      { source: 'key', name: 'archive-copy', value: 'copy' },
+    ];
+
+    const { output, end } = await start(context, service, settings, { home });
+    expect([end, existsSync(join(home, 'copy'))]).toEqual([2, false]);
+    expect(output).toContain(variableOf(name));
+
+    await createArchiveIn(join(home, 'copy'));
+    expect((await start(context, service, settings, { home })).end).toBe('started');
+  },
+);
+
+async function createArchiveIn(directory: string): Promise<void> {
+  const store = await openDirectoryArchiveStore(directory);
+  await createArchive(store, { archiveId: 'a', owner: `${FOLLOWER_PREFIX}a`, atMs: 1 }, never);
+}
 
 test('a usage error prints no password', async (context) => {
   const service = { command: 'start', file: 'options.json', needed: {}, folder: '', list: '' };

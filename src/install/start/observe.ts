@@ -3,7 +3,7 @@ import { parseRolesFile } from '../../protocol/api/api-tokens.ts';
 import { ADMIN_TOKEN_FILE } from '../../protocol/options/directory-options.ts';
 import { optionSpec } from '../../protocol/options/options.ts';
 import { fingerprintOf, parseOrderKey } from '../../protocol/signature.ts';
-import { showsArchive } from '../../runtime/archive/archive-presence.ts';
+import { lookForArchive } from '../../runtime/archive/archive-presence.ts';
 import { placeOf } from '../../runtime/archive/scheduler-places.ts';
 import { readTextFile } from '../../runtime/machine/text-file.ts';
 import { digestOf, digestText, FILES_LOOK_MS } from '../../runtime/scheduler/named-files.ts';
@@ -44,8 +44,8 @@ async function findBackups({ options }: Wanted, waiter: Waiter): Promise<readonl
     const location = options[key];
     if (location === null) continue;
 
-    const look = showsArchive(placeOf(location, options, key), waiter.clock);
-    if (await waiter.wait(`for ${location}`, look)) found.push(location);
+    const look = lookForArchive(placeOf(location, options, key), waiter.clock);
+    if ((await waiter.wait(`for ${location}`, look)) === 'present') found.push(location);
   }
   return found;
 }

@@ -1,17 +1,22 @@
 import { isKeyError } from '../../backup/errors.ts';
 import { withDeadline } from '../../base/deadline.ts';
+import { hasCode } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { type ArchiveLocation, openArchiveToRead } from './archive-place.ts';
 
 const LOOK_MS_MAX = 15_000;
 
-/** Writes nothing. A location that fails or hangs shows no archive, so `false` does not prove that it is empty. */
-export async function showsArchive(location: ArchiveLocation, clock: Clock): Promise<boolean> {
+/** Writes nothing. A location that fails or hangs is `unknown`. */
+export async function lookForArchive(
+  location: ArchiveLocation,
+  clock: Clock,
+): Promise<'present' | 'absent' | 'unknown'> {
   const never = new AbortController().signal;
   try {
     await withDeadline(clock, LOOK_MS_MAX, never, (signal) => openArchiveToRead(location, signal));
-    return true;
+    return 'present';
   } catch (error) {
-    return isKeyError(error);
+    if (isKeyError(error)) return 'present';
+    return hasCode(error, 'missing', 'not-found') ? 'absent' : 'unknown';
   }
 }
