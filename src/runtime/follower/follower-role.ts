@@ -10,6 +10,7 @@ import { ETCD_QUOTA_DEFAULT_BYTES } from '../../etcd/quota.ts';
 import type { WrapSocket } from '../../etcd/wrapped-socket.ts';
 import { Follower } from '../../follower/follower.ts';
 import type { FollowerOptions } from '../../follower/follower-ports.ts';
+import { endpointUrls } from '../../protocol/options/etcd-access-options.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
 import type { ResolvedFollowOptions } from '../../protocol/options/follower-rules.ts';
 import { describeRepetition } from '../../protocol/options/option-kinds.ts';
@@ -35,6 +36,8 @@ interface Parts {
   readonly options: FollowOptions;
   /** The mistakes in the options with which this follower has run before. */
   readonly mistakes: readonly Finding[];
+  /** The endpoints that a later `--endpoints` follows. Release 0.8 ignored them, so they may be another cluster's. */
+  readonly overridden: readonly string[];
   readonly etcd: ExternalEtcd;
   readonly clock: Clock;
   readonly log: Logger;
@@ -62,18 +65,19 @@ export async function runFollower(
   for (const warning of [...warnings, ...mistakes.map(({ message }) => String(message))])
     log.warn('option', { warning });
 
+  const lastUrls = endpointUrls({ ...options, endpoints: lastEndpoints ?? options.endpoints });
+  const overridden = endpointUrls(options).filter((url) => !lastUrls.includes(url));
+  const parts = { options, mistakes, overridden, clock, log, terminal };
+
   try {
-    await connectAndServe({ options, mistakes, clock, log, terminal }, signal);
+    await connectAndServe(parts, signal);
   } catch (error) {
     // Release 0.8 read only the last list, so a follower may have run with a wrong one before it.
     const mayBeEarlierList = error instanceof EtcdAccessError && lastEndpoints !== undefined;
     if (!mayBeEarlierList || !(await hasArchive(options))) throw error;
 
     log.warn('option', { warning: `${describeRepetition('--endpoints')}, because ${error.message}` });
-    await connectAndServe(
-      { options: { ...options, endpoints: lastEndpoints }, mistakes, clock, log, terminal },
-      signal,
-    );
+    await connectAndServe({ ...parts, options: { ...options, endpoints: lastEndpoints } }, signal);
   }
   log.info('follower stopped');
 }
@@ -106,6 +110,7 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
       ...(await loadFollowerState(store, options.stateDir, ids)),
       access,
       endpoints: etcd.urls,
+      overridden: parts.overridden,
       connect: (url) => createHistoryClient(etcd.currentEndpoint(url), clock),
       readOtherClocks: createOtherClocks(etcd, access, clock),
       hostName: hostname(),
