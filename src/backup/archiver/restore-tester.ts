@@ -120,6 +120,7 @@ export class RestoreTester {
     const { verification, clock, hasFull, catchUpMs } = this.#options;
     const untilDueMs = (): number => (this.#nextAtMs() ?? Number.POSITIVE_INFINITY) - clock.wallMs();
     let notBeforeMs = clock.monotonicMs() + (untilDueMs() > 0 ? 0 : catchUpMs);
+    if (!hasFull()) await this.#forgetPassedTests();
     if (this.#wantsFirstTest && !hasFull()) await this.#awaitFirstFull(signal);
     this.#isAsked ||= this.#wantsFirstTest;
     while (!signal.aborted) {
@@ -135,6 +136,19 @@ export class RestoreTester {
       }
       if (!signal.aborted) await this.sync();
     }
+  }
+
+  /** A test that has passed needed a full backup. If the epoch has none now, it vouches for nothing. */
+  async #forgetPassedTests(): Promise<void> {
+    const { epoch, logger } = this.#options;
+    const failed = this.#record.tests.filter(({ problems }) => problems.length > 0);
+    if (failed.length === this.#record.tests.length) return;
+
+    logger.warn('the epoch has lost its full backups, so its earlier revisions cannot be restored', {
+      epoch,
+    });
+    this.#record = { ...this.#record, tests: failed };
+    await this.sync();
   }
 
   get #wantsFirstTest(): boolean {

@@ -11,7 +11,8 @@ const PASSED = { revision: '1', proofsCompared: 1, problems: [], lost: null };
 /** Each call of `archiveFor` is one start of a follower. */
 async function createSite(schedule: string) {
   const clock = createVirtualClock({ settleTurns: 4 });
-  const place = await sampleArchive(createMemoryArchiveStore({ grows: true }));
+  const store = createMemoryArchiveStore({ grows: true });
+  const place = await sampleArchive(store);
   const member = createFakeMember();
   const run = vi.fn(() => Promise.resolve(PASSED));
   const verification = { schedule: scheduleOf(schedule), run };
@@ -25,7 +26,7 @@ async function createSite(schedule: string) {
     await clock.during(stop());
     return status;
   };
-  return { place, run, archiveFor };
+  return { store, place, run, archiveFor };
 }
 
 test('the first backup is tested once its hash is in the log, and not again after a restart', async () => {
@@ -41,6 +42,16 @@ test('the first backup is tested once its hash is in the log, and not again afte
 
   await archiveFor(120_000);
   expect(run).toHaveBeenCalledTimes(1);
+});
+
+test('a test of full backups that are gone counts for nothing', async () => {
+  const { store, run, archiveFor } = await createSite('47 4 * * 0');
+  await archiveFor(5_000);
+  for (const key of store.objects.keys()) if (key.includes('/fulls/')) store.objects.delete(key);
+
+  expect(await archiveFor(1_000)).toMatchObject({ lastFull: {}, lastVerification: null });
+  expect((await archiveFor(1_000)).lastVerification).toMatchObject({ problems: [] });
+  expect(run).toHaveBeenCalledTimes(2);
 });
 
 test('a first test that a stop has prevented follows the next start', async () => {
