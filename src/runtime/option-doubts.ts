@@ -15,7 +15,10 @@ import { readRecordIn } from './state/file-state-store.ts';
 /* A mistake in the options is refused at a first start, and must not stop a service that may have run with it. */
 
 type ServiceOptions = LocationOptions &
-  Pick<SchedulerOptions, 'stateDir' | 'archiveKeyFile' | 'archiveCopy' | 'archiveCopyKeyFile'>;
+  Pick<
+    SchedulerOptions,
+    'stateDir' | 'archiveKeyFile' | 'archiveCopy' | 'archiveCopyKeyFile' | 'archiveGivenUp'
+  >;
 
 /** Returns the warnings for the service's status. Rejects with an `OptionsError` if the service is new. */
 export async function admitDoubts(
@@ -64,6 +67,7 @@ export async function hasArchive(options: ServiceOptions): Promise<boolean> {
 
   const location = placeOf(options.archive, options);
   const known = await readKnownArchive(options.stateDir).catch(() => null);
-  const isRemembered = known === null ? hasState : known.place === location.archive;
+  const isRemembered =
+    known === null ? hasState : known.place === location.archive && known.id !== options.archiveGivenUp;
   return isRemembered || (await lookForArchive(location, createSystemClock())) === 'present';
 }
