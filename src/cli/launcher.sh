@@ -2,6 +2,7 @@
 # npm puts this into PATH as `etcd-mesos`. It uses the Node.js that is packed with the program, or else the one in PATH.
 set -eu
 here=$(dirname "$(readlink -f "$0")")
+if ! env test -e "$here/etcd-mesos.js"; then echo "$0 is a copy, which cannot find the program. Replace it with a symbolic link (ln -s)." >&2 && exit 1; fi
 machine=$(uname -m)
 node=$here/node-$machine
 shim=$here/seccomp-shim-$machine

@@ -45,7 +45,7 @@ test('a problem has not ended because a worse one hides it', () => {
     expect.stringMatching(/^Problem: no endpoint/),
   ]);
   expect(tell(oneAway)).toEqual([WORKING]);
-  expect(tell(sampleFollower())).toEqual(['No longer true: http://b:2379 does not serve: refused']);
+  expect(tell(sampleFollower())).toEqual(['This warning has ended: http://b:2379 does not serve: refused']);
 });
 
 test('a standby does not call damage ended, which only a writer sees', () => {

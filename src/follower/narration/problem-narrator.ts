@@ -94,7 +94,7 @@ export class ProblemNarrator {
 
       this.#open.delete(code);
       if (INTERRUPTIONS.has(code)) wasInterrupted = true;
-      else lines.push({ level: 'warn', text: sentences`No longer true: ${first}` });
+      else lines.push({ level: 'warn', text: sentences`This warning has ended: ${first}` });
     }
 
     if (wasInterrupted) {

@@ -2,7 +2,7 @@ import { isClosedGap, LAG_MS_MAX, LATE_MS, testDelayOf } from '../../assessment/
 import { COPY_LAG_MS_MAX, standInText } from '../../assessment/copy-status.ts';
 import type { Finding } from '../../assessment/problems.ts';
 import { formatAge } from '../../base/duration.ts';
-import { option, readMessage, sentences } from '../../base/message.ts';
+import { command, option, readMessage, sentences } from '../../base/message.ts';
 import { firstOf } from '../../base/printable-text.ts';
 import {
   gapsAfterFirstBackup,
@@ -93,7 +93,8 @@ function surveyWarnings(
     found.push({ code: 'archive-unread', message });
   }
   if (reachesPresent === false && !isExplained) {
-    const message = `parts of ${PLACE_WORDS[name]} are missing, so it cannot restore the present state`;
+    const fact = `parts of ${PLACE_WORDS[name]} are missing, so it cannot restore the present state`;
+    const message = ofCopy === null ? sentences`${fact}. Run ${command('backup now')}` : fact;
     found.push({ code: ofCopy ?? 'archive-incomplete', message });
   }
   if (damage.length > 0)

@@ -189,6 +189,16 @@ async function request(method: Method, url: string, body?: Values): Promise<Valu
   if (failure === null && status.startsWith('2') && isValues(answer)) return answer;
   if (failure === null && status === '404' && method === 'GET') return null;
   const cause = failure ?? `status ${status}: ${responseExcerpt(text)}`;
+  // A gateway may give up on a request that Marathon then carries out.
+  if (method !== 'GET' && failure === null && status.startsWith('5')) {
+    throw new SetupError(
+      'step-failed',
+      `Marathon has not confirmed ${method} ${hideCredentials(url)}: ${cause}`,
+      {
+        hint: 'The change may have been made all the same. Repeat your command, which checks that it works.',
+      },
+    );
+  }
   throw new SetupError(
     'step-failed',
     `Marathon has not accepted ${method} ${hideCredentials(url)}: ${cause}`,
