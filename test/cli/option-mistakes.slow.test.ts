@@ -116,10 +116,12 @@ describe.for(SERVICES)('$command', (service) => {
     test('goes on in such a folder if it has used it', async (context) => {
       const home = temporaryDirectory(context);
       mkdirSync(join(home, 'false'));
-      const { end } = await start(context, service, [{ source, name: service.folder, value: 'false' }], {
-        home,
-      });
+      const awaited = 'name of a file or folder';
+      const settings = [{ source, name: service.folder, value: 'false' }];
+
+      const { output, end } = await start(context, service, settings, { home, awaited });
       expect(end).toBe('started');
+      expect(output).toContain(awaited);
     });
 
     test('names a misspelt option', async (context) => {

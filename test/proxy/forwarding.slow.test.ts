@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { buffer, json, text } from 'node:stream/consumers';
 import { connect as connectTls, createServer as createTlsServer } from 'node:tls';
 import { type TestContext, test } from 'vitest';
+import type { ProxyStatus } from '../../src/protocol/api/proxy-status.ts';
 import { startClientGateway } from '../../src/runtime/trial/client-gateway.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { skipWithout } from '../needs.ts';
@@ -191,7 +192,7 @@ test.concurrent('after a restart the saved view serves; if it is damaged, client
 });
 
 test.concurrent.for(['--scheduler', '--master'])(
-  'a repeated %s finds the view that release 0.8 has saved for the last one alone',
+  'a proxy that has run with the last of a repeated %s keeps its view, and asks no earlier one',
   async (flag, context) => {
     const nowhere = ['--master', 'http://127.0.0.1:1', '--dns-servers', '127.0.0.1:1'];
     const last = [...nowhere, '--data-dir', temporaryDirectory(context)];
@@ -199,14 +200,15 @@ test.concurrent.for(['--scheduler', '--master'])(
     await proxy.end('SIGTERM');
     scheduler.view = null;
 
-    const second = await startProxy(context, [
-      flag,
-      'http://127.0.0.1:2',
-      '--scheduler',
-      scheduler.url,
-      ...last,
-    ]);
-    await second.awaitStatus('the saved view', ({ view }) => view?.from === 'saved');
+    const earlier = 'http://127.0.0.1:2';
+    const second = await startProxy(context, [flag, earlier, '--scheduler', scheduler.url, ...last]);
+    const hasAskedAll = ({ sources }: ProxyStatus): boolean =>
+      JSON.stringify(sources).includes(scheduler.url);
+    const status = await second.awaitStatus('a failed look', hasAskedAll);
+
+    context.expect(status.view?.from).toBe('saved');
+    context.expect(status.warnings.join()).toContain(`${flag} is set twice`);
+    context.expect(JSON.stringify(status.sources)).not.toMatch(/127\.0\.0\.1:2\b/);
   },
 );
 

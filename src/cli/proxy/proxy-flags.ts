@@ -16,7 +16,7 @@ import { OPTIONS, optionSpec, variableOf } from '../../protocol/options/options.
 import type { MoveOptions } from '../../runtime/http/old-etcd.ts';
 import type { LogLevel } from '../../runtime/log/logger.ts';
 import type { ListenAddress } from '../../runtime/proxy/client-listeners.ts';
-import type { LastLists, ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
+import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
 import { integerParser, parsePath, parserOf } from '../common/option-values.ts';
 import { API_PORT } from '../common/scheduler-flags.ts';
 
@@ -204,6 +204,8 @@ function secretConflictIn({ principal, secretFile, serviceAccountFile }: ProxyFl
   if (serviceAccountFile !== undefined) return '--secret-file cannot be used with --service-account-file';
   return principal === undefined ? '--secret-file needs --principal' : null;
 }
+
+export type LastLists = Partial<Pick<ProxyRoleOptions, 'masterUrls' | 'schedulers'>>;
 
 /** Returns an object that has the last `--master` and `--scheduler` alone, once the command line has been parsed. */
 export function watchLastLists(command: Command): LastLists {

@@ -34,8 +34,15 @@ export function register(command: Command): void {
     const stop = new AbortController();
     for (const name of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(name, () => stop.abort());
     const { runProxy } = await import('../../runtime/proxy/proxy-role.ts');
+    const { findMistakenDataDir, keepLastLists } = await import('./earlier-options.ts');
     keepNewSpaceSmall();
-    const mistakes = findMisspeltVariables(command.options, process.env);
-    await runProxy({ ...roleOptionsOf(flags, process.env), lastLists }, stop.signal, mistakes);
+
+    const { options, warnings } = keepLastLists(roleOptionsOf(flags, process.env), lastLists);
+    const mistakes = [
+      ...findMisspeltVariables(command.options, process.env),
+      ...findMistakenDataDir(options.dataDir, command.opts<{ config?: string }>().config),
+      ...warnings,
+    ];
+    await runProxy(options, stop.signal, mistakes);
   });
 }

@@ -22,8 +22,6 @@ import { openProxyMachine } from './proxy-machine.ts';
 import { openSources, type SourceOptions } from './proxy-sources.ts';
 import { openSavedFile } from './saved-file.ts';
 
-export type LastLists = Partial<Pick<SourceOptions, 'masterUrls' | 'schedulers'>>;
-
 export interface ProxyRoleOptions extends SourceOptions, MoveOptions {
   readonly listen: readonly ListenAddress[];
   readonly socketGroup?: string | undefined;
@@ -37,8 +35,6 @@ export interface ProxyRoleOptions extends SourceOptions, MoveOptions {
   readonly connectionsMax: number;
   readonly allowedOrigins: readonly string[];
   readonly logLevel: LogLevel;
-  /** Release 0.8 read only the last of a repeated flag, and has named its saved files after that. */
-  readonly lastLists?: LastLists;
 }
 
 const SAVED_VIEW = {
@@ -169,9 +165,13 @@ async function serveStatus(
 }
 
 /** The file name includes a hash of the discovery options, so proxies of different clusters can share a directory. */
-export function savedViewPathOf(options: ProxyRoleOptions): string {
-  const { dataDir, frameworkName, discoverySrv } = options;
-  const { masterUrls = options.masterUrls, schedulers = options.schedulers } = options.lastLists ?? {};
+export function savedViewPathOf({
+  dataDir,
+  frameworkName,
+  masterUrls,
+  schedulers,
+  discoverySrv,
+}: ProxyRoleOptions): string {
   const hash = shortHashOf([frameworkName, masterUrls.toSorted(), schedulers.toSorted(), discoverySrv]);
   const name = `${flattenFrameworkName(frameworkName ?? 'etcd').slice(0, 100)}-${hash}.view`;
   return path.resolve(dataDir ?? stateHome(), name);
