@@ -102,7 +102,9 @@ test.for([
     dcos.marathon.put(app);
     expect(await dcosEtcd('status')).toMatchObject({
       code: 1,
-      stderr: expect.stringMatching(/exited with status 8.*\n.*dcos task log --completed etcd\.instance-/),
+      stderr: expect.stringMatching(
+        /exited with status 8.*\n.*8 means.*\n.*dcos task log --completed etcd\.instance-/,
+      ),
     });
     await dcos.marathon.remove('etcd');
     const { stdout } = await run('du', ['-cm', ...inDcos('sandbox-*')]);
