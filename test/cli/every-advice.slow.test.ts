@@ -175,7 +175,7 @@ test('a command that is only mentioned exists, and has the flags that are named'
   expect(lines.length).toBeGreaterThan(20);
   for (const line of lines) {
     const flags = findCommand(line.split(' ')).found.options.map(({ long }) => long);
-    expect(flags, line).toEqual(expect.arrayContaining(line.match(/--[\w-]+/g) ?? []));
+    expect([...flags, '--help'], line).toEqual(expect.arrayContaining(line.match(/--[\w-]+/g) ?? []));
   }
 });
 
