@@ -57,7 +57,7 @@ describe('backup now', () => {
     ]);
     expect([code, stdout, stderr]).toEqual([
       0,
-      'full backup f1 was taken and verified against checksums only: revision 70, 4.0 KiB\n',
+      'full backup f1 was taken and verified: revision 70, 4.0 KiB (against checksums only)\n',
       '',
     ]);
     expect(asked).toEqual([

@@ -79,7 +79,7 @@ const parseAnswer = (text: string): BackupAnswer => backupAnswerSchema.parse(JSO
 function describe(answer: BackupAnswer): Message {
   if (answer.outcome === 'under-way') return sentences`${answer.message}; see ${command('backup status')}`;
   const { name, revision, sizeBytes } = answer;
-  return `full backup ${name} was taken and verified ${againstWhat(0)}: revision ${revision}, ${formatBytes(sizeBytes)}`;
+  return `full backup ${name} was taken and verified: revision ${revision}, ${formatBytes(sizeBytes)} (${againstWhat(0)})`;
 }
 
 async function showStatus(flags: QueryFlags, running: Command): Promise<void> {
