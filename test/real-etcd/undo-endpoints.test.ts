@@ -171,6 +171,23 @@ test('only missing keys come back into a restored cluster with the archive’s I
   await expectOnlyMissing(follower, cluster, 'revision 6 has other writes than were archived');
 });
 
+test('an earlier --endpoints is not written to while the last one is down', async (context) => {
+  const cluster = await startExternalCluster(context, binary);
+  const follower = await follow(context, cluster);
+  await cluster.run(...BEFORE, ...ACCIDENT);
+  await follower.stopAt(6n);
+  const before = await cluster.content();
+
+  const [down] = await freePorts(1);
+  const { code, stderr } = await undo(follower, cluster, [
+    `--endpoints=127.0.0.1:${down}`,
+    ...EVERYTHING,
+    '--yes',
+  ]);
+  expect(stderr).toContain('--endpoints is set twice');
+  expect([code, await cluster.content()]).toEqual([1, before]);
+});
+
 test('only a typed --endpoints leaves the scheduler out', async () => {
   const [scheduler = '', etcd = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const environment = {

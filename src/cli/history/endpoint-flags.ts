@@ -25,7 +25,8 @@ function addAccess(command: Command): void {
   command.option(
     '--endpoints <urls>',
     'Write to the etcd at these addresses. With a backup follower, this is required',
-    parserOf(endpoints.kind),
+    // Repeated values do not add up: an earlier one may be another cluster, which would be written to if this one is down.
+    (text) => parserOf(endpoints.kind)(text),
   );
   for (const { name, about, kind, aliases } of [cacert, cert, key]) {
     const text = `${about.replace(/\.$/, '')}; default: ${aliases[0]?.name}`;
