@@ -63,10 +63,25 @@ test('the package offers an update from our releases, and none from revisions 0 
   expect(json('package.json')).toMatchObject({
     name: 'etcd',
     packagingVersion: '4.0',
-    upgradesFrom: ['0.1.0-3.6.17', '0.4.0-3.6.17', '0.5.0-3.6.18', '0.7.0-3.6.18'],
-    downgradesTo: ['0.1.0-3.6.17', '0.4.0-3.6.17', '0.5.0-3.6.18', '0.7.0-3.6.18'],
+    upgradesFrom: ['0.1.0-3.6.17', '0.4.0-3.6.17', '0.5.0-3.6.18', '0.7.0-3.6.18', '0.8.0-3.6.18'],
+    downgradesTo: ['0.1.0-3.6.17', '0.4.0-3.6.17', '0.5.0-3.6.18', '0.7.0-3.6.18', '0.8.0-3.6.18'],
   });
 });
+
+test.for(['package.json', 'kubernetes/package.json', 'kubernetes-node/package.json'])(
+  '%s has this release’s version, and offers an update from the one before',
+  (name) => {
+    const changelog = readFileSync(new URL('../../CHANGELOG.md', import.meta.url), 'utf8');
+    const [, previous] = changelog.match(/(?<=^## )\d+\.\d+(?= \(\d)/gm) ?? [];
+    const withPrevious = expect.arrayContaining([expect.stringMatching(`^${previous}\\.`)]);
+
+    expect(json(name)).toMatchObject({
+      version: expect.stringMatching(`^${VERSION}`),
+      upgradesFrom: withPrevious,
+      downgradesTo: withPrevious,
+    });
+  },
+);
 
 test('descriptions refer to existing package keys, and not to flags', () => {
   const descriptions = Object.values({ ...CURRENT_PROPERTIES, ...OLD_PROPERTIES })
