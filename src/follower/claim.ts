@@ -116,9 +116,12 @@ export async function readClaimedEnd(
   claim: Claim,
   signal: AbortSignal,
 ): Promise<HistoryEnd> {
-  const { access, clock } = context;
+  const { access, clock, log } = context;
   const { archive, epoch } = claim;
   const archived = await readHistoryEnd(archive, epoch.document.epoch, signal);
+  if (archived.damage !== undefined)
+    log.warn('the end of the archive is damaged', { problem: archived.damage });
+
   const ends = [archived];
 
   const { stretches } = await lookAtSpool(access, clock, signal);

@@ -53,7 +53,7 @@ function withCheckedFulls({ cluster }: FollowerContext, opened: OpenedArchive): 
   const { archive, epoch, generation } = opened;
 
   const admitFull: OpenedArchive['admitFull'] = async (full, signal) => {
-    const events = await unlessDamaged(readLastInFull(archive, full, signal));
+    const { events } = await unlessDamaged(readLastInFull(archive, full, signal));
     signal.throwIfAborted();
     await cluster.admit(events, signal);
 

@@ -27,6 +27,10 @@ export class FollowerProcess {
     this.#server = this.#launch();
   }
 
+  output(): string {
+    return this.#server.output();
+  }
+
   async stop(): Promise<void> {
     expect(await this.#server.stop('SIGTERM')).toBe(0);
   }

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { expect, type TestContext, test } from 'vitest';
 import type { FollowerView } from '../../src/protocol/api/follower-view.ts';
 import { type S3Server, s3ServerProgram, startS3Server } from '../contract/archive-store/s3-server.ts';
@@ -27,6 +27,26 @@ test.concurrent('an empty mount point gets no archive, also over a restart, and 
   renameSync(trial.path('unmounted'), trial.archive);
   await trial.expectComplete(follower);
   await follower.awaitHealth(200);
+});
+
+test.concurrent('a damaged full backup at the end of the archive is named, and a new one is taken', async (context) => {
+  const trial = await startTrial(context);
+  await trial.ledger.write(3);
+  const follower = await trial.follow();
+  await follower.stop();
+
+  const [data = ''] = globSync(`${trial.archive}/epochs/*/fulls/*/data`);
+  writeFileSync(data, randomBytes(statSync(data).size));
+  await trial.ledger.write(3);
+  const moment = await readMoment(trial.member, trial.ledger.writes);
+
+  follower.start();
+  await follower.awaitView(
+    'a new full backup',
+    ({ archive }) => Number(archive.lastFull?.revision) === moment.revision,
+  );
+  expect(follower.output()).toContain('the end of the archive is damaged');
+  await trial.expectRestores(moment);
 });
 
 test.concurrent('while the store is away, the spool keeps what etcd compacts, also over a restart', async (context) => {

@@ -1,3 +1,4 @@
+import { describeError } from '../../base/errors.ts';
 import { decodeKeyValue } from '../../etcd/messages.ts';
 import { encodeFields } from '../../etcd/protobuf.ts';
 import { type EtcdBackend, openBackend } from '../backend/backend.ts';
@@ -30,7 +31,11 @@ export interface HistoryEnd {
    */
   readonly events: readonly Uint8Array[];
   readonly position: RaftPosition | null;
+  /** Why some of the last events cannot be read. */
+  readonly damage?: string;
 }
+
+type LastEvents = Pick<HistoryEnd, 'events' | 'damage'>;
 
 /** More than one event is compared, because a client may repeat its last write after a restore. */
 export const EVENTS_MAX = 16;
@@ -63,7 +68,7 @@ export async function readEndOfAncestry(
   return {
     clusterId,
     revision: ancestry.head,
-    events: await readLastEvents(archive, ancestry, signal),
+    ...(await readLastEvents(archive, ancestry, signal)),
     position: stored?.epoch === epoch ? stored.position : null,
   };
 }
@@ -72,15 +77,16 @@ async function readLastEvents(
   archive: Archive,
   ancestry: Ancestry,
   signal: AbortSignal,
-): Promise<readonly Uint8Array[]> {
+): Promise<LastEvents> {
   const full = ancestry.fulls.at(-1);
   const run = ancestry.runs.at(-1);
 
-  const logged = run ? await unlessDamaged(readLastLogged(archive, ancestry, run, signal)) : [];
-  const loggedRevision = run && logged.length > 0 ? run.last : 0n;
+  const logged = run ? await unlessDamaged(readLastLogged(archive, ancestry, run, signal)) : { events: [] };
+  const loggedRevision = run && logged.events.length > 0 ? run.last : 0n;
   if (full === undefined || revisionOf(full) <= loggedRevision) return logged;
 
-  return [...logged, ...(await unlessDamaged(readLastInFull(archive, full, signal)))];
+  const inFull = await unlessDamaged(readLastInFull(archive, full, signal));
+  return { ...logged, ...inFull, events: [...logged.events, ...inFull.events] };
 }
 
 /** Returns the last events that the epoch's log has up to this revision. */
@@ -94,16 +100,17 @@ export async function readLoggedUpTo(
   if (run === undefined) return [];
 
   const part = { ...run, last: earlierOf(run.last, revision) };
-  return await unlessDamaged(readLastLogged(archive, ancestry, part, signal));
+  const { events } = await unlessDamaged(readLastLogged(archive, ancestry, part, signal));
+  return events;
 }
 
 /** Damage must not stop the backups. Without events, the history counts as unchecked. */
-export async function unlessDamaged(reading: Promise<readonly Uint8Array[]>): Promise<readonly Uint8Array[]> {
+export async function unlessDamaged(reading: Promise<readonly Uint8Array[]>): Promise<LastEvents> {
   try {
-    return await reading;
+    return { events: await reading };
   } catch (error) {
     if (!isDataError(error) && !isDamage(error)) throw error;
-    return [];
+    return { events: [], damage: describeError(error) };
   }
 }
 
