@@ -9,6 +9,7 @@ import { markedProcesses } from '../../local/containers/reaper.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { notWritable } from '../machine/local-work-directory.ts';
 import { thisProgram } from '../trial/start-local-cluster.ts';
+import { isUsedInOtherScope, keepScope } from './copy-scope.ts';
 
 /*
  * A copy holds the operator's data, so nothing of it may stay behind. The command removes it. If the command is killed,
@@ -40,11 +41,14 @@ export async function openCopyDirectory(within: string = tmpdir()): Promise<Copy
   });
   const { PATH } = process.env;
   const sweeper = startSweeper(directory);
+  let releaseScope: (() => void) | undefined;
   const remove = async (): Promise<void> => {
+    releaseScope?.();
     await sweep(directory);
     await stop(sweeper);
   };
   try {
+    releaseScope = await keepScope(directory);
     writeOwner(path.join(directory, OWNER_FILE));
     await mkdir(temporaryIn(directory));
   } catch (cause) {
@@ -112,7 +116,9 @@ async function copiesIn(within: string): Promise<readonly string[]> {
     if (!(await isOwnCopy(directory))) continue;
     // A copy that is being made has no owner yet.
     const owner = await lstat(path.join(directory, OWNER_FILE)).catch(() => null);
-    if (owner !== null && owner.size > 0) found.push(directory);
+    if (owner === null || owner.size === 0) continue;
+
+    if (!(await isUsedInOtherScope(directory))) found.push(directory);
   }
   return found;
 }

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -47,4 +47,17 @@ test('only the copy of a command that has died is removed, and no link is follow
   expect(await abortCopies(root)).toBe(0);
   const kept = [abandoned, beginning, reports].map((folder) => existsSync(join(folder, 'owner.json')));
   expect(kept).toEqual([false, true, true]);
+});
+
+test('the copy of another container or machine is removed only after it has fallen silent', async () => {
+  const unknown = JSON.stringify({ pid: process.pid, startTicks: -1 });
+  const copy = folderWith('etcd-mesos-drill-aaaaaa', 'owner.json', unknown);
+  writeFileSync(join(copy, 'scope'), 'another-boot pid:[1]');
+  await abortCopies(root);
+  expect(existsSync(copy)).toBe(true);
+
+  const earlier = new Date(Date.now() - 61_000);
+  utimesSync(join(copy, 'scope'), earlier, earlier);
+  await abortCopies(root);
+  expect(existsSync(copy)).toBe(false);
 });
