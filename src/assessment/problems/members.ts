@@ -77,7 +77,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'launches-fail': row('warning', 'data', 'Blocked', {
     meaning: 'An agent has room for a new member, but its task fails there.',
-    ...BACKS_OFF,
+    remedy: `${BACKS_OFF.remedy} To try that agent again at once, restart the scheduler.`,
   }),
   'learner-lags': row('warning', 'data', 'Blocked', {
     meaning:

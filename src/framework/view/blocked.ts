@@ -85,7 +85,7 @@ function failedDownloadOf(seat: Seat | undefined, config: SchedulerConfig): stri
   return (
     `. ${seat.hostname} must be able to download ${sources.join(' and ')}: check that address, the agent’s ` +
     `http_proxy and firewalls. The reason is in the stderr of the task ${seat.task}. ` +
-    'If that says “Permission denied”, the agent may run with --no-switch_user, and can then start tasks only as its own user'
+    'If that says “Permission denied”, the agent may run with --no-switch_user, and can then start tasks only as its own user. Restart it without that flag'
   );
 }
 
