@@ -27,7 +27,11 @@ export function reaching(revision: bigint, reason: string): Need {
 }
 
 export function afterGap({ reason, from, to }: Gap): Need {
-  return reaching(BigInt(to), `revisions ${from} to ${to} are not in the log: ${reason}`);
+  const why =
+    reason === 'begin'
+      ? `the log begins after revision ${to}`
+      : `revisions ${from} to ${to} are not in the log: ${reason}`;
+  return reaching(BigInt(to), why);
 }
 
 /** The backup must have the leases which were used up to `revision`. */
