@@ -1,9 +1,9 @@
 import pRetry from 'p-retry';
 import { formatDuration } from '../../base/duration.ts';
-import { CodedError } from '../../base/errors.ts';
+import { hasCode } from '../../base/errors.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
-import { dcosMode } from '../common/dcos-mode.ts';
+import { knownCircumstances } from '../common/advised-options.ts';
 
 /**
  * How long to wait for a restarting scheduler. Marathon may have to pull the image on another agent, and the Admin
@@ -36,15 +36,16 @@ export async function acrossRestart<T>(read: () => Promise<T>): Promise<T> {
     shouldRetry: ({ error }) => isTemporary(error),
     onFailedAttempt: ({ error, attemptNumber }) => {
       if (attemptNumber > 1 || !isTemporary(error)) return;
+
+      const service = knownCircumstances().isFollower ? 'follower' : 'scheduler';
       process.stderr.write(
-        `the scheduler is unavailable; waiting up to ${formatDuration(RESTART_MS_MAX)} for it\n`,
+        `the ${service} is unavailable; waiting up to ${formatDuration(RESTART_MS_MAX)} for it\n`,
       );
     },
   });
 }
 
+/** The operation has been accepted and goes on after a restart, so giving up at once would report a false failure. */
 function isTemporary(error: Error): boolean {
-  if (!(error instanceof CodedError)) return false;
-  // Retry an unreachable scheduler only on DC/OS, where it is known to come back at the same URL.
-  return error.code === 'not-ready' || (error.code === 'unreachable' && dcosMode() !== null);
+  return hasCode(error, 'not-ready', 'unreachable');
 }
