@@ -111,10 +111,19 @@ function stepOf(view: PublishedView, outlook: RecoveryOutlook): Step & { readonl
   const consent = outlook.dropsAuthentication === true ? ['--allow-no-authentication'] : [];
   const hosts = unreachableHostsOf(outlook);
   const repair = isArchiveBroken ? 'If you can, repair the archive first, and ask status again. ' : '';
+  const warning = outlook.notFound === undefined ? '' : `${describeNotFound(outlook.notFound)} `;
   return {
-    advice: `${first}${repair}${conditionOf(outlook)} It shows a preview and asks:`,
+    advice: `${first}${repair}${warning}${conditionOf(outlook)} It shows a preview and asks:`,
     command: ['recover', ...source, ...consent, ...hosts.map(hostOffOption)].join(' '),
   };
+}
+
+/** No `--host-off` can name their hosts. */
+export function describeNotFound(slots: readonly string[]): string {
+  return (
+    `The scheduler does not know where ${slots.join(' and ')} ran. Before you recover, make sure that etcd no longer ` +
+    'runs on any agent that Mesos has lost. Otherwise two clusters may accept writes.'
+  );
 }
 
 /** Says what must be true before the operator runs `recover`. */

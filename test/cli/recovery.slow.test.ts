@@ -55,6 +55,14 @@ describe('recover', () => {
     await expect(result.stdout + result.stderr).toMatchFileSnapshot('golden/recover.txt');
   });
 
+  test('warns of two clusters if it does not know the hosts of some members', async () => {
+    const outlook = { ...OUTLOOK, members: OUTLOOK.members.slice(0, 1), notFound: ['etcd-1', 'etcd-2'] };
+    const { stdout } = await run('recover', '\n', viewWith({ outlook }));
+    expect(stdout.replaceAll('\n', ' ')).toMatch(
+      /where etcd-1 and etcd-2 ran.*two clusters may accept writes/,
+    );
+  });
+
   test('does not advise waiting for a member that is paused', async () => {
     const waiting = viewWith({ outlook: { ...OUTLOOK, mayRecover: false } });
     expect((await run('recover', '', waiting)).stderr).toContain('Try again later');

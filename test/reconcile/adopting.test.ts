@@ -173,6 +173,7 @@ describe('seats whose record was lost', () => {
     keepRunning(world, world.seat('etcd-0'));
     steps(world, 60);
     expect([world.record.epoch.phase, world.record.outage?.quorum]).toEqual(['formed', expect.any(String)]);
+    expect(world.last?.outlook?.notFound).toEqual(['etcd-1', 'etcd-2']);
   });
 
   it('the few members of a recovered cluster are started, and adopted once they are a quorum', () => {

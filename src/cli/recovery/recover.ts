@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander';
 import { standInText } from '../../assessment/copy-status.ts';
 import {
   deadHostDelayText,
+  describeNotFound,
   fateLines,
   nextStepOf,
   unreachableHostsOf,
@@ -102,6 +103,7 @@ async function recover(flags: Flags): Promise<void> {
   printConsequences(flags, [
     ...(standIn === null ? [] : [`Note that ${printable(standIn)}`]),
     `The remaining members will be stopped, and a new cluster will start from the source "${source}": ${describeLoss(choice)}.`,
+    ...(outlook.notFound === undefined ? [] : [describeNotFound(outlook.notFound)]),
     ...(hasBound && unreachableHostsOf(outlook).length > 0 ? [GROWING] : []),
     ...(outlook.authentication && source === 'archive' ? [AUTHENTICATION] : []),
   ]);

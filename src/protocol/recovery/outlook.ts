@@ -66,6 +66,8 @@ export const outlookSchema = z.object({
   ),
   /** The voters without a seat that nobody has confirmed as off. Absent if there are none. */
   seatless: z.array(z.object(seatlessVoterSchema.shape)).optional(),
+  /** The members that the scheduler did not find when it adopted the cluster. Their hosts are unknown. */
+  notFound: z.array(slotName).optional(),
   /** The possible sources, best first. */
   choices: z.array(
     z.object({

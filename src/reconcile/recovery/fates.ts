@@ -6,7 +6,7 @@ import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
 import { isDisabled, whyRenumbered } from '../members/failing-launches.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import type { MemberView } from '../observation.ts';
-import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, viewOf } from '../pass.ts';
+import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, slotsOf, viewOf } from '../pass.ts';
 
 /*
  * Determines the state ("fate") of each member while the cluster has no quorum. Three separate questions matter: does
@@ -225,4 +225,10 @@ export function mayRunUnseen({ fate }: MemberFate): boolean {
 
 export function seatIdsOf(fates: readonly MemberFate[]): readonly string[] {
   return fates.map(({ seat }) => seat.id);
+}
+
+/** Nothing is known of these members of an adopted cluster, not even their hosts. */
+export function listSlotsNotFound({ record }: Pass, fates: readonly MemberFate[]): readonly string[] {
+  if (record.epoch.source.kind !== 'adopted') return [];
+  return slotsOf(record.size).filter((slot) => fates.every(({ seat }) => seat.slot !== slot));
 }

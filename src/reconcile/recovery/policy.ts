@@ -11,12 +11,12 @@ import { isDisabled } from '../members/failing-launches.ts';
 import { contradictionOf, staleness } from '../members/staleness.ts';
 import { isSuspected } from '../members/suspects.ts';
 import type { RecoverySpec } from '../observation.ts';
-import { nameOf, type Pass, slotsOf } from '../pass.ts';
+import { nameOf, type Pass } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { archiveProblemOf, isArchiveUnread, requestSurvey, unreadBeside } from '../places/survey.ts';
 import type { Objection } from '../quorum.ts';
 import { tlsObstacle } from '../tls/archived-state.ts';
-import { type MemberFate, seatIdsOf } from './fates.ts';
+import { listSlotsNotFound, type MemberFate, seatIdsOf } from './fates.ts';
 import { FENCING_MS, fenceHosts, isDueForFencing, killFrozen, killSilent } from './fencing.ts';
 import { openRecovery } from './lifecycle.ts';
 import {
@@ -134,7 +134,6 @@ function objectionToActingAlone(pass: Pass, fates: readonly MemberFate[], loss: 
 
 /** Describes a member that may exist but is missing from the cluster record. Returns `null` if there is none. */
 export function unknownMemberOf(pass: Pass, fates: readonly MemberFate[]): Objection {
-  const { epoch, size } = pass.record;
   const seatless = whichSeatlessMayRun(pass);
   if (seatless !== null) return seatless;
   const [stray] = pass.seen.mesos.strays;
@@ -142,9 +141,9 @@ export function unknownMemberOf(pass: Pass, fates: readonly MemberFate[]): Objec
     return `reservation ${stray.seat} is not in the cluster record and may hold newer data`;
   const task = staleness(pass).unreachable[0]?.task;
   if (task !== undefined) return `task ${task} is not in the cluster record and may still be running`;
-  const slot = slotsOf(size).find((one) => fates.every(({ seat }) => seat.slot !== one));
-  if (epoch.source.kind !== 'adopted' || slot === undefined) return null;
-  return `${slot} was not found when the cluster was adopted, and may still be running`;
+  const slots = listSlotsNotFound(pass, fates);
+  if (slots.length === 0) return null;
+  return `${slots.join(' and ')} could not be found when the cluster was adopted, and may still be running`;
 }
 
 /** Enforces `--auto-reseed-interval`. One extra recovery is allowed if the last recovered cluster never had a quorum. */

@@ -7,7 +7,7 @@ import { block, type DraftSeat, evidenceOf, type Pass } from '../pass.ts';
 import { describeUnread } from '../places/sight.ts';
 import { archiveEndOf, archiveProblemOf, isArchiveUnread, placesOf } from '../places/survey.ts';
 import { lacksAuthority, needsNewAuthority } from '../tls/archived-state.ts';
-import type { MemberFate } from './fates.ts';
+import { listSlotsNotFound, type MemberFate } from './fates.ts';
 import { mayBeApproved } from './lost-quorum.ts';
 import { candidatesOf } from './new-seats.ts';
 import { stoppedAtMsOf } from './stops.ts';
@@ -76,6 +76,7 @@ export function publishSituation(
   if (outage === null) return;
   const { addresses } = pass.seen.recovery;
   const seatless = [...seatlessAtLarge(pass)];
+  const notFound = seatless.length > 0 ? [] : [...listSlotsNotFound(pass, fates)];
   const unread = describeUnread(placesOf(pass));
   pass.outlook = {
     outage: outage.id,
@@ -102,6 +103,7 @@ export function publishSituation(
         : {}),
     })),
     ...(seatless.length > 0 ? { seatless } : {}),
+    ...(notFound.length > 0 ? { notFound } : {}),
     choices: choicesOf(pass, fates).map((choice) => steadied(pass, choice)),
   };
 }
