@@ -105,14 +105,14 @@ test('an archive that cannot be opened does not fill the quota, and has a gap af
 
   const put = () =>
     withClient(leader, (client, signal) => client.put('history', 'x'.repeat(MIB / 8), signal));
-  const inUseMb = async (): Promise<number> => (await statusOf(leader)).dbSizeInUseBytes / MIB;
   for (let writtenMb = 0; writtenMb < 64; writtenMb += 1 / 8) {
     await put();
     // The last fifth of so small a quota is written faster than any compaction. Small writes update etcd's figure.
-    // That fifth must also hold the pages that etcd frees as it writes, which can be 4 MiB.
+    // The free pages of a fragmented file may not fit a value, so half of it must be free.
     await until('a compaction', PHASE_MS_MAX, async () => {
       await withClient(leader, (client, signal) => client.put('small', '', signal));
-      return (await inUseMb()) < 39;
+      const { dbSizeBytes, dbSizeInUseBytes } = await statusOf(leader);
+      return dbSizeBytes < 39 * MIB || dbSizeInUseBytes < 20 * MIB;
     });
   }
   expect(trial.story().filter((text) => text.includes('NOSPACE'))).toEqual([]);
