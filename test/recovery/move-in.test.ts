@@ -225,6 +225,7 @@ test('a cut-over that fails leaves the clients with the old cluster, and can be 
   });
 
   await old.kill(0);
+  await until('the old cluster’s leader', PHASE_MS_MAX, () => old.etcdctl('put elected 1'));
   await trial.command(...CUT_OVER);
   expect(await etcdctl('get where --print-value-only')).toBe('killed\n');
 });
