@@ -47,6 +47,8 @@ async function clusterWithData(context: TestContext, ...args: readonly string[])
  * leaves signs of life.
  */
 async function rememberArchive({ archive, scheduler }: RealCluster): Promise<() => Promise<void>> {
+  await until('the first pruning', PHASE_MS_MAX, () => globSync(`${archive}/retention/*.json`).length > 0);
+
   const read = async () => {
     const entries = readdirSync(archive, { recursive: true, withFileTypes: true });
     const files = entries
