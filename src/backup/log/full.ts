@@ -13,7 +13,7 @@ import { fullDataKey, fullKey, fullName, fullOf, fullsPrefix, thinnedKey } from 
 import { SnapshotStream, type SnapshotStreamOptions } from '../snapshot/snapshot-stream.ts';
 import { isNotFound, type ListedObject, type PutOptions } from '../store/store-port.ts';
 import { damageOf, isUnread } from '../store/unreadable-parts.ts';
-import { type Archive, type Epoch, lineageOf, loadDocument } from './archive.ts';
+import { type Archive, type Epoch, lineageOf, loadDocument, reopenArchive } from './archive.ts';
 import { createHashCheck, databaseFile, putData, readData, storedBytesOf } from './full-data.ts';
 import { sizeOf } from './log-segments.ts';
 
@@ -124,6 +124,8 @@ export async function putFull(
     }
     hashes.assertSealed();
   };
+  // A full backup under an empty mount point would pass for the archive, whose identity it carries.
+  await reopenArchive(archive, signal);
   const form = await putData(archive, key, checked(), signal, content.onSent);
   const stored = { ...form, sizeBytes: hashes.sizeBytes };
   const revisions = await revisionsIn(databaseFile(store, key, stored, signal));
@@ -151,6 +153,7 @@ export async function putFull(
     lineage: lineageOf(archive, epoch),
   };
   await options.admitFull?.({ name, document }, signal);
+  await reopenArchive(archive, signal);
   await store.put(fullKey(number, name), encodeDocument(document), { ifAbsent: true, signal });
   return { name, document };
 }

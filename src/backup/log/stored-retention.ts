@@ -6,7 +6,7 @@ import { decodeDocument, encodeDocument } from '../format/documents.ts';
 import { RETENTION_PREFIX, retentionKey, retentionVersionOf } from '../format/object-keys.ts';
 import { ArchiveStoreError, readWhole } from '../store/store-port.ts';
 import { damageOf } from '../store/unreadable-parts.ts';
-import type { Archive } from './archive.ts';
+import { type Archive, reopenArchive } from './archive.ts';
 import type { Full } from './full.ts';
 
 /*
@@ -100,6 +100,9 @@ export async function changeRetention(
     const stored = await readRetention(archive, signal);
     const next = { ...stored, ...change(stored), version: stored.version + 1 };
     if (encode(next).equals(encode(stored))) return stored;
+
+    // The directory may have been emptied, or replaced by a different mount.
+    await reopenArchive(archive, signal);
     try {
       await archive.store.put(retentionKey(next.version), encode(next), { ifAbsent: true, signal });
     } catch (error) {
