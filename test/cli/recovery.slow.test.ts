@@ -55,6 +55,12 @@ describe('recover', () => {
     await expect(result.stdout + result.stderr).toMatchFileSnapshot('golden/recover.txt');
   });
 
+  test('names a misspelt host beside the right one', async () => {
+    const result = await run('recover --host-off agent1 --yes', '', outage);
+    expect(result).toMatchObject({ code: 1, commands: [] });
+    expect(result.stderr).toContain('running on agent-1, but --host-off names agent1');
+  });
+
   test('warns of two clusters if it does not know the hosts of some members', async () => {
     const outlook = { ...OUTLOOK, members: OUTLOOK.members.slice(0, 1), notFound: ['etcd-1', 'etcd-2'] };
     const { stdout } = await run('recover', '\n', viewWith({ outlook }));

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { hostOffOption, unreachableHostsOf } from '../../assessment/outage-status.ts';
 import { describeJob } from '../../assessment/recovery-status.ts';
 import { command, readMessage, sentences } from '../../base/message.ts';
+import { quote } from '../../base/shell-quote.ts';
 import { recoveryReceiptSchema, WHOLE_REPORTS } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { reportSchema } from '../../protocol/record/recovery.ts';
@@ -64,10 +65,17 @@ export function assertHostsOff(
   const unreachable = outlook === null ? [] : unreachableHostsOf(outlook);
   const hosts = unreachable.filter((host) => !hostOff.includes(host));
   if (hosts.length === 0) return;
+
+  const others = hostOff.filter((host) => !unreachable.includes(host));
+  const mistake = others.length === 0 ? '' : `, but --host-off names ${others.map(quote).join(', ')}`;
   const options = unreachable.map(hostOffOption).join(' ');
-  throw new RecoveryCommandError('host-may-run', `etcd may still be running on ${hosts.join(', ')}`, {
-    hint: `Make sure that each host is switched off, then repeat the command with\n${options}`,
-  });
+  throw new RecoveryCommandError(
+    'host-may-run',
+    `etcd may still be running on ${hosts.join(', ')}${mistake}`,
+    {
+      hint: `Make sure that each host is switched off, then repeat the command with\n${options}`,
+    },
+  );
 }
 
 /** Sends the approval. Unless `--no-wait` is set, also prints the progress and the report. */
