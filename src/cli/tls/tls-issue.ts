@@ -70,7 +70,7 @@ async function issue(name: string, flags: IssueFlags): Promise<void> {
     return;
   }
   printLine(`issued a certificate for ${name}, valid until ${new Date(notAfterMs).toISOString()}`);
-  for (const line of usageOf(files, endpoints.join(','))) printLine(line);
+  for (const line of usageOf(files, endpoints)) printLine(line);
 }
 
 /** During a switch the published URLs may still be plain, but the same ports serve TLS. */
@@ -78,10 +78,17 @@ function endpointsOf({ endpoints }: PublishedView): readonly string[] {
   return endpoints.client.map(withTls);
 }
 
-function usageOf({ ca, certificate, key }: ClientFiles, endpoints: string): readonly string[] {
+function usageOf({ ca, certificate, key }: ClientFiles, urls: readonly string[]): readonly string[] {
+  const endpoints = urls.join(',');
   const indented = (prefix: string, values: Readonly<Record<string, string>>): readonly string[] =>
-    Object.entries(values).map(([name, value]) => `  ${prefix}${name}=${quote(value)}`);
+    Object.entries(values)
+      .filter(([, value]) => value !== '')
+      .map(([name, value]) => `  ${prefix}${name}=${quote(value)}`);
+
   return [
+    ...(urls.length === 0
+      ? ['The cluster has no endpoints at the moment, so these settings lack them.']
+      : []),
     '',
     'For etcdctl:',
     ...indented('export ETCDCTL_', { ENDPOINTS: endpoints, CACERT: ca, CERT: certificate, KEY: key }),
