@@ -36,3 +36,6 @@ export const isDamage = (error: unknown): error is ArchiveError =>
 /** Whether an archive could not be opened because of its key. */
 export const isKeyError = (error: unknown): boolean =>
   error instanceof ArchiveError && ['encrypted', 'not-encrypted', 'wrong-key'].includes(error.code);
+
+export const isMissing = (error: unknown): error is ArchiveError =>
+  error instanceof ArchiveError && error.code === 'missing';

@@ -1,5 +1,14 @@
 import { randomBytes } from 'node:crypto';
-import { globSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  globSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { expect, type TestContext, test } from 'vitest';
 import type { FollowerView } from '../../src/protocol/api/follower-view.ts';
 import { type S3Server, s3ServerProgram, startS3Server } from '../contract/archive-store/s3-server.ts';
@@ -27,6 +36,56 @@ test.concurrent('an empty mount point gets no archive, also over a restart, and 
   renameSync(trial.path('unmounted'), trial.archive);
   await trial.expectComplete(follower);
   await follower.awaitHealth(200);
+});
+
+test.concurrent.for(['the archive', 'an older copy'])(
+  'while a mount is missing, the spool keeps what etcd compacts, until %s is back',
+  async (returning, context) => {
+    const trial = await startTrial(context);
+    const follower = await trial.follow();
+    cpSync(trial.archive, trial.path('an older copy'), { recursive: true });
+    await trial.writeAndArchive(follower);
+
+    renameSync(trial.archive, trial.path('the archive'));
+    // An earlier start without the mount has left this, so nothing else stops a write.
+    mkdirSync(`${trial.archive}/.drafts`, { recursive: true });
+    const isRefused = ({ archive }: FollowerView): boolean => archive.state === 'refused';
+    await trial.ledger.writeDuring(async () => {
+      await follower.awaitView('the empty mount point', isRefused);
+    });
+
+    await trial.ledger.write(6);
+    const during = await readMoment(trial.member, trial.ledger.writes);
+    const { archive } = await follower.awaitView(
+      'the writes',
+      (view) => Number(view.archive.seenRevision) === during.revision,
+    );
+    expect(archive.problem).toContain('--archive-given-up');
+    await trial.ledger.write(1);
+    await follower.awaitView('the spool', (view) => view.archive.spooledBytes > archive.spooledBytes);
+    await expect(trial.run('backup now', { scheduler: follower.url })).rejects.toThrow('holds no archive');
+    expect(readdirSync(trial.archive)).toEqual(['.drafts']);
+
+    await trial.compact();
+    renameSync(trial.archive, trial.path('mount-point'));
+    renameSync(trial.path(returning), trial.archive);
+    await follower.awaitHealth(200);
+
+    const after = await trial.writeAndArchive(follower);
+    await trial.expectRestores(after);
+    if (returning === 'the archive') await trial.expectRestores(during, { to: String(during.revision) });
+  },
+);
+
+test.concurrent('while etcd is idle, a full backup does not turn an empty mount point into the archive', async (context) => {
+  const trial = await startTrial(context);
+  const follower = await trial.follow();
+
+  renameSync(trial.archive, trial.path('unmounted'));
+  mkdirSync(`${trial.archive}/.drafts`, { recursive: true });
+
+  await expect(trial.run('backup now', { scheduler: follower.url })).rejects.toThrow('holds no archive');
+  expect(readdirSync(trial.archive)).toEqual(['.drafts']);
 });
 
 test.concurrent('a damaged full backup at the end of the archive is named, and a new one is taken', async (context) => {

@@ -23,7 +23,7 @@ import { Shutdown } from './shutdown.ts';
 import type { Spool, SpoolStorage } from './spool.ts';
 import type { Stretch } from './spool-files.ts';
 import { openSpool } from './spool-recovery.ts';
-import { StoreRetry } from './store-retry.ts';
+import { StoreRetry, type StoreRetryOptions } from './store-retry.ts';
 
 /**
  * Keeps a cluster's archive up to date by logging every revision and taking full backups. The data flow is:
@@ -88,6 +88,7 @@ export interface ArchiverOptions {
    * archiver reports the error in its status and buffers revisions only in memory.
    */
   readonly spool: (() => Promise<SpoolStorage | null>) | null;
+  readonly onMissing?: StoreRetryOptions['onMissing'];
   /** The schedule for full backups. If `null`, they are taken only on request or when the archive requires one. */
   readonly fullSchedule: Schedule | null;
   /** Prunes old backups after each full backup. Errors are reported but not fatal. `null` disables pruning. */
@@ -139,7 +140,7 @@ class RunningArchiver implements Archiver {
     this.#options = options;
     this.#limits = limits;
     this.#shutdown = shutdown;
-    this.#store = new StoreRetry({ shutdown, silenceMsMax: limits.silenceMsMax, clock, logger });
+    this.#store = new StoreRetry({ ...options, shutdown, silenceMsMax: limits.silenceMsMax });
     this.#pruner = new Pruner(options.retain, logger);
     this.#proofs = new ProofTaker({
       ...options,
@@ -182,7 +183,7 @@ class RunningArchiver implements Archiver {
   }
 
   async fullNow(reason: string, { verify = false } = {}): Promise<Full> {
-    const full = await this.#fulls.now({ reason, verify }, this.#shutdown.stopping);
+    const full = await this.#fulls.now({ reason, verify }, this.#store.inUse);
     this.#tester.retry();
     return full;
   }
@@ -253,6 +254,7 @@ class RunningArchiver implements Archiver {
     const queue = new LogQueue({ bytesMax, batchBytesMax, clock, spooling });
     this.#queue = queue;
     const { stopping, closed } = this.#shutdown;
+    const { inUse } = this.#store;
     const onMissing = (revision: bigint): void => this.#fulls.needForLeases(revision);
     const member = (): string | null => this.#memberUrl;
     const leases = new LeaseGrants({ ...this.#options, queue, member, onMissing, stopping });
@@ -268,9 +270,9 @@ class RunningArchiver implements Archiver {
         queue.addProof(proof);
         this.#fulls.needReadableBy(proof.etcdVersion);
       }, stopping),
-      this.#catchUp.fullDelayMs(watcher.status().seenRevision).then((ms) => this.#fulls.run(stopping, ms)),
+      this.#catchUp.fullDelayMs(watcher.status().seenRevision).then((ms) => this.#fulls.run(inUse, ms)),
       this.#watchAuth(),
-      this.#tester.run(stopping),
+      this.#tester.run(inUse),
     ];
     let isComplete = false;
     try {

@@ -1,6 +1,8 @@
+import { once } from 'node:events';
 import { backoffMs } from '../../base/backoff.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { isMissing } from '../errors.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 import type { Shutdown } from './shutdown.ts';
 
@@ -8,6 +10,12 @@ export interface StoreRetryOptions {
   readonly shutdown: Pick<Shutdown, 'stopping' | 'closed' | 'ended'>;
   /** The store is considered unavailable if it has not responded within this time. */
   readonly silenceMsMax: number;
+  /**
+   * Called if the store no longer holds the archive, as when its mount has vanished. The archiver then only fills the
+   * spool, until it is stopped: what comes back may be an older copy, so its log must be opened anew. Without this
+   * option, the archiver fails at once.
+   */
+  readonly onMissing?: (() => void) | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -18,11 +26,15 @@ const RETRY_MAX_MS = 10_000;
 
 /** Retries operations while the archive store is unavailable. */
 export class StoreRetry {
+  /** Aborts when the archiver stops, or the archive is missing. Nothing may be written under an empty mount point. */
+  readonly inUse: AbortSignal;
   readonly #options: StoreRetryOptions;
+  readonly #missing = new AbortController();
   #problem: string | null = null;
 
   constructor(options: StoreRetryOptions) {
     this.#options = options;
+    this.inUse = AbortSignal.any([options.shutdown.stopping, this.#missing.signal]);
   }
 
   /** The reason why the store is unavailable, or `null` if it is available. */
@@ -49,6 +61,7 @@ export class StoreRetry {
         this.#problem = null;
         return result;
       } catch (error) {
+        if (isMissing(error)) await this.#awaitStop(error);
         if (!(error instanceof ArchiveStoreError)) throw error;
         // Do not retry during shutdown. The next archiver recovers the revisions from the spool or a member.
         if (stopping.aborted) return null;
@@ -60,6 +73,17 @@ export class StoreRetry {
       await clock.sleep(pauseMs, stopping);
     }
     return null;
+  }
+
+  async #awaitStop(missing: Error): Promise<void> {
+    const { onMissing, shutdown } = this.#options;
+    if (onMissing === undefined || shutdown.stopping.aborted) return;
+
+    const stopped = once(shutdown.stopping, 'abort');
+    this.#noteProblem(missing.message);
+    this.#missing.abort();
+    onMissing();
+    await stopped;
   }
 
   #noteProblem(problem: string): void {

@@ -2,7 +2,8 @@ import { ARCHIVER_LIMITS } from '../../backup/archiver/archiver-limits.ts';
 import type { ArchiverStatus } from '../../backup/archiver/archiver-status.ts';
 import type { KnownFull } from '../../backup/archiver/full-taker.ts';
 import { reportIfUnresponsive } from '../../backup/archiver/store-retry.ts';
-import { ArchiveError } from '../../backup/errors.ts';
+import { ArchiveError, isMissing } from '../../backup/errors.ts';
+import type { Archive } from '../../backup/log/archive.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { estimateSaving } from '../../backup/upkeep/format-saving.ts';
 import { backoffMs } from '../../base/backoff.ts';
@@ -22,6 +23,7 @@ import {
   WAITING,
 } from './place-keeper.ts';
 import { unreadable } from './places.ts';
+import { openKnown } from './store-opening.ts';
 
 /** What outlasts a turn, but not an epoch. A turn that ends late still writes to its own epoch's. */
 interface EpochFacts {
@@ -35,6 +37,8 @@ const STEADY_MS = 5 * 60_000;
 const FLUSH_CHECK_MS = 20;
 const FLUSH_STALL_MS = 15_000;
 const ESTIMATE_AGAIN_MS = 10_000;
+const LOOK_FIRST_MS = 500;
+const LOOK_MS_MAX = 10_000;
 
 /** `--archive` is always written from the members. It alone has the spool. */
 export class ArchiveRole implements Role {
@@ -58,13 +62,14 @@ export class ArchiveRole implements Role {
     if (keeper.halted?.state === 'waiting') keeper.halt(STARTING);
     const store = await this.#openStore(signal);
     const opened = await keeper.shared.openArchive(store, facts.last === null, signal);
-    const archiver = keeper.startArchiver(opened, { writer, spool: access.openSpool }, signal);
     const { archive } = opened;
+    const ended = new AbortController();
+    const onMissing = (): void => void this.#reopenOnceBack(archive, AbortSignal.any([signal, ended.signal]));
+    const archiver = keeper.startArchiver(opened, { writer, spool: access.openSpool, onMissing }, signal);
     facts.opened = { id: archive.id, format: archive.format };
     [keeper.halted, this.#refusal] = [null, null];
     const text = `${keeper.shared.name} generation ${opened.generation} is archiving to ${access.location}`;
     report(text, `archive ${archive.id} belongs to this cluster`);
-    const ended = new AbortController();
     if (archive.format === 1) void this.#keepSavingKnown(opened, facts, ended.signal);
     const spool = { ...keeper.shared, archive, epoch: opened.epoch.document.epoch };
     void keepSpoolSettled(spool, archiver, (why) => (this.#keptSpool = why), ended.signal);
@@ -77,16 +82,12 @@ export class ArchiveRole implements Role {
   }
 
   onFailure(error: unknown, tookMs: number): ReturnType<Role['onFailure']> {
-    const { access, log, report } = this.#keeper.shared;
-    const { problem } = unreadable(error, access);
+    const { access, log } = this.#keeper.shared;
     if (error instanceof ArchiveError) {
-      const hint = readHint(error);
-      this.#keeper.halt(refusedBecause(hint === undefined ? problem : sentences`${problem}. ${hint}`));
-      log.error('archiving has stopped', { error });
-      if (this.#refusal !== problem) report('archiving has stopped', problem);
-      this.#refusal = problem;
+      this.#keeper.halt(this.#reportRefusal(error));
       if (error.code === 'fenced') return 'fenced';
     } else {
+      const { problem } = unreadable(error, access);
       this.#keeper.halt({ state: error instanceof ArchiveStoreError ? 'away' : 'starting', problem });
       log.error('archiving failed; retrying', { error });
     }
@@ -172,6 +173,38 @@ export class ArchiveRole implements Role {
       lagMs: Math.max(numbers.lagMs ?? 0, lag.behindMs(archivedRevision)),
       ...(this.#keptSpool !== null && { keptSpool: this.#keptSpool }),
     };
+  }
+
+  #reportRefusal(error: ArchiveError): Halt {
+    const { access, log, report } = this.#keeper.shared;
+    const { problem } = unreadable(error, access);
+
+    log.error('archiving has stopped', { error });
+    if (this.#refusal !== problem) report('archiving has stopped', problem);
+    this.#refusal = problem;
+
+    const hint = readHint(error);
+    return refusedBecause(hint === undefined ? problem : sentences`${problem}. ${hint}`);
+  }
+
+  /** The turn goes on while the archive is missing, because its archiver fills the spool. Never rejects. */
+  async #reopenOnceBack({ store, id, owner }: Archive, signal: AbortSignal): Promise<void> {
+    const keeper = this.#keeper;
+    const { access, clock } = keeper.shared;
+    const place = access.location;
+
+    for (let tries = 1; !signal.aborted; tries += 1) {
+      const error = await openKnown(store, place, { id, place, owner }, signal).then(
+        () => null,
+        (failure: unknown) => failure,
+      );
+      if (signal.aborted) return;
+
+      if (isMissing(error)) keeper.halted ??= this.#reportRefusal(error);
+      else if (!(error instanceof ArchiveStoreError)) return keeper.reopen();
+
+      await clock.sleep(backoffMs(tries, LOOK_FIRST_MS, LOOK_MS_MAX), signal);
+    }
   }
 
   /** A mount that hangs never fails, so the archive counts as away while it is slow to open. */

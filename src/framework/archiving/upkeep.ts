@@ -86,7 +86,7 @@ export class Upkeep {
   }
 
   readonly #takeFull = async (reason: string): Promise<Full> => {
-    const archiver = this.feeder ?? this.archive.archiver;
+    const archiver = this.feeder ?? (this.archive.halted === null ? this.archive.archiver : undefined);
     if (archiver !== undefined) return await archiver.fullNow(reason, { verify: true });
 
     const isWaiting = this.archive.halted?.state === 'waiting';
