@@ -68,14 +68,11 @@ export function assertHostsOff(
 
   const others = hostOff.filter((host) => !unreachable.includes(host));
   const mistake = others.length === 0 ? '' : `, but --host-off names ${others.map(quote).join(', ')}`;
+  const where = hosts.join(', ') + mistake;
   const options = unreachable.map(hostOffOption).join(' ');
-  throw new RecoveryCommandError(
-    'host-may-run',
-    `etcd may still be running on ${hosts.join(', ')}${mistake}`,
-    {
-      hint: `Make sure that each host is switched off, then repeat the command with\n${options}`,
-    },
-  );
+  throw new RecoveryCommandError('host-may-run', `etcd may still be running on ${where}`, {
+    hint: `Make sure that each host is switched off, then repeat the command with\n${options}`,
+  });
 }
 
 /** Sends the approval. Unless `--no-wait` is set, also prints the progress and the report. */
