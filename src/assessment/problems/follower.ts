@@ -21,7 +21,7 @@ export const FOLLOWER_PROBLEMS = {
   }),
   'gap-unchecked': row('notice', 'data', null, {
     meaning:
-      'etcd compacted revisions before a follower read them. If it was also restored then, nothing is pinned.',
+      'A follower could not compare etcd with the archive’s last revision, which was compacted or damaged. If etcd was also restored then, nothing is pinned.',
     guidance:
       'If etcd was restored or emptied in that time, [pin](backup.md#pins) a full backup from before the gap.',
     next: CHECK,
