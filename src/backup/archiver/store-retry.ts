@@ -44,7 +44,7 @@ export class StoreRetry {
 
   /** Retries `work` on `ArchiveStoreError` and rethrows other errors. Returns `null` if the archiver stops first. */
   async persist<T>(what: string, work: () => Promise<T>): Promise<T | null> {
-    const { shutdown, silenceMsMax, clock, logger } = this.#options;
+    const { shutdown, silenceMsMax, onMissing, clock, logger } = this.#options;
     const { stopping, closed, ended } = shutdown;
     for (let tries = 1; !closed.aborted; tries += 1) {
       const pauseMs = backoffMs(tries, RETRY_FIRST_MS, RETRY_MAX_MS);
@@ -61,7 +61,7 @@ export class StoreRetry {
         this.#problem = null;
         return result;
       } catch (error) {
-        if (isMissing(error)) await this.#awaitStop(error);
+        if (isMissing(error) && onMissing !== undefined) return await this.#awaitStop(error, onMissing);
         if (!(error instanceof ArchiveStoreError)) throw error;
         // Do not retry during shutdown. The next archiver recovers the revisions from the spool or a member.
         if (stopping.aborted) return null;
@@ -75,15 +75,16 @@ export class StoreRetry {
     return null;
   }
 
-  async #awaitStop(missing: Error): Promise<void> {
-    const { onMissing, shutdown } = this.#options;
-    if (onMissing === undefined || shutdown.stopping.aborted) return;
-
-    const stopped = once(shutdown.stopping, 'abort');
+  async #awaitStop(missing: Error, onMissing: () => void): Promise<null> {
+    const { stopping } = this.#options.shutdown;
     this.#noteProblem(missing.message);
     this.#missing.abort();
+    if (stopping.aborted) return null;
+
+    const stopped = once(stopping, 'abort');
     onMissing();
     await stopped;
+    return null;
   }
 
   #noteProblem(problem: string): void {
