@@ -1,4 +1,5 @@
-import { ArchiveError } from '../errors.ts';
+import { hasCode } from '../../base/errors.ts';
+import { ArchiveError, isDamage } from '../errors.ts';
 import { type Batch, batchSizeBytes, receivedAtMs } from '../format/batch.ts';
 import type { Gap, Proof, SegmentHeader } from '../format/documents.ts';
 import { segmentKey } from '../format/object-keys.ts';
@@ -116,7 +117,7 @@ export class LogWriter {
 
   /** Records a range of missing or incomplete revisions. See {@link write} for error handling. */
   async writeGap(gap: Gap): Promise<void> {
-    await this.#beginSegment(gap, NOTHING);
+    await this.#beginSegment(gap, NOTHING, { wasEnded: false });
   }
 
   /** Finalizes the open segment. The writer must not be used afterwards. */
@@ -154,11 +155,11 @@ export class LogWriter {
   }
 
   async #write(encode: Encode, sizeBytes: number): Promise<void> {
-    if (this.#segment !== null && this.#isFull(this.#segment, sizeBytes)) {
-      await this.#endSegment(this.#segment);
-    }
-    if (this.#segment === null) await this.#beginSegment(null, encode);
-    else await this.#append(this.#segment, encode);
+    const segment = this.#segment;
+    if (segment !== null && !this.#isFull(segment, sizeBytes)) return await this.#append(segment, encode);
+
+    if (segment !== null) await this.#endSegment(segment);
+    await this.#beginSegment(null, encode, { wasEnded: segment !== null });
   }
 
   #isFull({ encoder, openedAtMs }: GrowingSegment, moreBytes: number): boolean {
@@ -167,14 +168,34 @@ export class LogWriter {
     return encoder.weightBytes + moreBytes > segmentBytesMax || ageMs > segmentAgeMsMax;
   }
 
-  async #beginSegment(gap: Gap | null, encode: Encode): Promise<void> {
+  /** @param before.wasEnded whether the last segment has just taken an append, which shows that it is in place */
+  async #beginSegment(
+    gap: Gap | null,
+    encode: Encode,
+    before: { readonly wasEnded: boolean },
+  ): Promise<void> {
     const { archive } = this.#options;
     await this.#releaseSegment();
     // Re-check the archive's ID, because the directory may have been emptied or replaced by a different mount.
     const { damage } = await reopenArchive(archive, this.#signal);
     // Reconstructing it for each segment takes several requests, but is no reason to stop.
     if (damage !== null) await renewIdentity(archive, this.#signal).catch(() => undefined);
+    if (archive.store.growing !== null && !before.wasEnded) await this.#assertPositionIsStored();
     if ((await this.#createSegment(gap, encode)) === null) await this.#adoptSegment(this.#nextSequence);
+  }
+
+  /** A different mount may hold an older copy of the same archive, whose log the next segment would not continue. */
+  async #assertPositionIsStored(): Promise<void> {
+    const { sequence, hash, lastRevision } = this.#position;
+    try {
+      for await (const item of this.#readOwn(sequence, new Set([lastRevision])))
+        if (item.hash === hash) return;
+    } catch (error) {
+      if (!isDamage(error) && !hasCode(error, 'not-found')) throw error;
+    }
+
+    const { place } = this.#options.archive.store;
+    throw new ArchiveError('missing', `${this.#keyOf(sequence)} in ${place} lacks what was written to it`);
   }
 
   /** Writes a complete segment, or starts an appendable segment. Returns `null` if the segment already exists. */
@@ -252,10 +273,13 @@ export class LogWriter {
    * Reads one of this writer's segments. Throws {@link ArchiveError} (`fenced`) if it turns out to belong to another
    * writer.
    */
-  async *#readOwn(sequence: number): AsyncGenerator<SegmentItem, void, undefined> {
+  async *#readOwn(
+    sequence: number,
+    stops?: ReadonlySet<bigint>,
+  ): AsyncGenerator<SegmentItem, void, undefined> {
     const { archive, generation, writer } = this.#options;
     const key = this.#keyOf(sequence);
-    for await (const item of readSegment(key, archive.store.read(key, { signal: this.#signal }))) {
+    for await (const item of readSegment(key, archive.store.read(key, { signal: this.#signal }), stops)) {
       if (item.kind === 'header' && item.header.writer !== writer) throw fenced(key, item.header, generation);
       yield item;
     }
