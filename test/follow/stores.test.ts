@@ -38,44 +38,68 @@ test.concurrent('an empty mount point gets no archive, also over a restart, and 
   await follower.awaitHealth(200);
 });
 
-test.concurrent.for(['the archive', 'an older copy'])(
-  'while a mount is missing, the spool keeps what etcd compacts, until %s is back',
-  async (returning, context) => {
+test.concurrent.for(['briefly', 'for long'])(
+  'while a mount is missing %s, no write that etcd compacts is lost',
+  async (duration, context) => {
     const trial = await startTrial(context);
     const follower = await trial.follow();
-    cpSync(trial.archive, trial.path('an older copy'), { recursive: true });
-    await trial.writeAndArchive(follower);
 
-    renameSync(trial.archive, trial.path('the archive'));
+    renameSync(trial.archive, trial.path('unmounted'));
     // An earlier start without the mount has left this, so nothing else stops a write.
     mkdirSync(`${trial.archive}/.drafts`, { recursive: true });
-    const isRefused = ({ archive }: FollowerView): boolean => archive.state === 'refused';
-    await trial.ledger.writeDuring(async () => {
-      await follower.awaitView('the empty mount point', isRefused);
-    });
-
     await trial.ledger.write(6);
     const during = await readMoment(trial.member, trial.ledger.writes);
+
     const { archive } = await follower.awaitView(
       'the writes',
-      (view) => Number(view.archive.seenRevision) === during.revision,
+      (view) => view.archive.state === 'refused' && Number(view.archive.seenRevision) === during.revision,
     );
     expect(archive.problem).toContain('--archive-given-up');
-    await trial.ledger.write(1);
-    await follower.awaitView('the spool', (view) => view.archive.spooledBytes > archive.spooledBytes);
-    await expect(trial.run('backup now', { scheduler: follower.url })).rejects.toThrow('holds no archive');
+    if (duration === 'for long') {
+      await follower.awaitView('the spool', (view) => view.archive.spooledBytes > 0);
+      await expect(trial.run('backup now', { scheduler: follower.url })).rejects.toThrow('holds no archive');
+    }
     expect(readdirSync(trial.archive)).toEqual(['.drafts']);
 
     await trial.compact();
     renameSync(trial.archive, trial.path('mount-point'));
-    renameSync(trial.path(returning), trial.archive);
-    await follower.awaitHealth(200);
+    renameSync(trial.path('unmounted'), trial.archive);
 
-    const after = await trial.writeAndArchive(follower);
-    await trial.expectRestores(after);
-    if (returning === 'the archive') await trial.expectRestores(during, { to: String(during.revision) });
+    await trial.expectComplete(follower);
+    await trial.expectRestores(during, { to: String(during.revision) });
   },
 );
+
+test.concurrent('an older copy that replaces the archive between two writes gets what it lacks', async (context) => {
+  const trial = await startTrial(context);
+  const follower = await trial.follow();
+  await trial.writeAndArchive(follower);
+  cpSync(trial.archive, trial.path('older'), { recursive: true });
+  await trial.writeAndArchive(follower);
+
+  renameSync(trial.archive, trial.path('unmounted'));
+  renameSync(trial.path('older'), trial.archive);
+
+  await trial.expectComplete(follower);
+});
+
+test.concurrent('verify does not say that all can be restored if the log has a gap', async (context) => {
+  const trial = await startTrial(context);
+  const follower = await trial.follow();
+  await follower.stop();
+
+  await trial.ledger.write(6);
+  await trial.compact();
+  const revision = await trial.revision();
+  follower.start();
+  await follower.awaitView(
+    'a new full backup',
+    ({ archive }) => Number(archive.lastFull?.revision) >= revision,
+  );
+  await trial.writeAndArchive(follower);
+
+  expect(await trial.run('backup verify', { archive: trial.archive })).toContain('except around the gaps');
+});
 
 test.concurrent('while etcd is idle, a full backup does not turn an empty mount point into the archive', async (context) => {
   const trial = await startTrial(context);

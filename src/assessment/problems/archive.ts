@@ -93,7 +93,7 @@ export const ARCHIVE_PROBLEMS = {
   'archive-refused': row('grave', 'data', 'ArchiveStalled', {
     meaning:
       'The archive belongs to another cluster, is missing, is damaged, or has [another writer](lost-site.md#two-clusters-claim-the-backups).',
-    remedy: 'Only the second backup location gets new backups until you fix the cause in the message.',
+    remedy: 'This location gets no new backups until you fix the cause in the message.',
     next: CHECK,
   }),
   'archive-spool-kept': row('warning', 'data', 'Warning', {

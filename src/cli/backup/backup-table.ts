@@ -163,7 +163,9 @@ function describeScope(epochs: Verification['epochs']): string {
   if (restores.length === 0) return 'all data is intact, but nothing was restored';
 
   const hashes = restores.reduce((sum, { agreeing }) => sum + agreeing, 0);
-  return `all data is intact and can be restored; verified ${againstWhat(hashes)}`;
+  const hasGap = epochs.some(({ gaps }) => gaps.some(({ reason }) => reason !== 'begin'));
+  const limit = hasGap ? ', except around the gaps' : '';
+  return `all data is intact and can be restored${limit}; verified ${againstWhat(hashes)}`;
 }
 
 const problemLine = ({ object, problem }: Problem, paint: Paint): string =>

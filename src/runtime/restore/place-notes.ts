@@ -60,8 +60,8 @@ function describeSpool(
 
   const remedy = isSchedulers
     ? 'Only the scheduler can archive them, or use them in a recovery'
-    : `To archive them, make the first backup location writable and start the follower whose --state-dir is ${stateDir}. ` +
-      'It needs no etcd for that. Then run this command again';
+    : `To archive them, make the first backup location writable and start the service whose --state-dir is ${stateDir}. ` +
+      'A follower needs no etcd for that. Then run this command again';
   return [
     `the spool ${directory} has writes that are not archived, up to ${describePosition(end)}. ${remedy}`,
   ];
