@@ -964,6 +964,22 @@ describe('offers', () => {
     expect(callsOf(master.calls, 'REVIVE')).toHaveLength(1);
   });
 
+  it('are revived when a task that the record lacks has ended, because it may leave a reservation', async () => {
+    const { clock, master, start } = world(await storeOf(whole));
+    const { scheduler } = start();
+    await clock.runUntil(isSubscribed(scheduler), 1_000);
+    for (const one of whole.seats) master.say(update(one.task, { agent_id: { value: one.agentId } }));
+    await clock.runUntil(() => scheduler.snapshot().mesos.suppressed, 10_000);
+
+    master.say(update('etcd-3__late', { agent_id: { value: 'S4' } }));
+    await clock.advance(5_000);
+    expect(callsOf(master.calls, 'REVIVE')).toEqual([]);
+
+    master.say(update('etcd-3__late', { agent_id: { value: 'S4' }, state: 'TASK_KILLED', uuid: 'dQ==' }));
+    await clock.runUntil(() => callsOf(master.calls, 'REVIVE').length === 1, 5_000);
+    expect(scheduler.snapshot().mesos.suppressed).toBe(false);
+  });
+
   it('a disconnected scheduler discards its offers and resubscribes with the same ID', async () => {
     const { clock, master, start } = world(await storeOf(whole));
     const { scheduler } = start();

@@ -28,14 +28,6 @@ test('a recovery ends although every host is lost again after its repair', async
   ]);
 });
 
-test('the reservation of a launch that arrives after its seat was forgotten is released', async () => {
-  await expectSituation({ scenario: 'disasters', seed: 1_786_790_411 }, [
-    /etcd-3: its reservation on agent-4.example was released/,
-    /10\.0\.0\.4 container starting/,
-    /etcd-3: its task is being stopped the task is not in the cluster record/,
-  ]);
-});
-
 test('a volume that a scale-down has kept is a source when the last member is lost', async () => {
   await expectSituation({ scenario: 'disasters', disaster: 'corrupt-transfer', seed: 5_100_060 }, [
     /from 5 to 1 members/,
