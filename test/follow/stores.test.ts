@@ -104,11 +104,14 @@ test.concurrent('verify does not say that all can be restored if the log has a g
 test.concurrent('while etcd is idle, a full backup does not turn an empty mount point into the archive', async (context) => {
   const trial = await startTrial(context);
   const follower = await trial.follow();
+  await follower.awaitView('the first test', ({ archive }) => archive.lastVerification !== null);
 
   renameSync(trial.archive, trial.path('unmounted'));
   mkdirSync(`${trial.archive}/.drafts`, { recursive: true });
 
-  await expect(trial.run('backup now', { scheduler: follower.url })).rejects.toThrow('holds no archive');
+  // The log may notice it first, when it stores a hash.
+  const refusal = /holds no archive|not accepting writes/;
+  await expect(trial.run('backup now', { scheduler: follower.url })).rejects.toThrow(refusal);
   expect(readdirSync(trial.archive)).toEqual(['.drafts']);
 });
 
