@@ -6,6 +6,9 @@ import { isMissing } from '../errors.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 import type { Shutdown } from './shutdown.ts';
 
+/** Never rejects. */
+type OnMissing = (error: Error) => Promise<void>;
+
 export interface StoreRetryOptions {
   readonly shutdown: Pick<Shutdown, 'stopping' | 'closed' | 'ended'>;
   /** The store is considered unavailable if it has not responded within this time. */
@@ -15,7 +18,7 @@ export interface StoreRetryOptions {
    * spool, until it is stopped: what comes back may be an older copy, so its log must be opened anew. Without this
    * option, the archiver fails at once.
    */
-  readonly onMissing?: (() => void) | undefined;
+  readonly onMissing?: OnMissing | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -75,14 +78,14 @@ export class StoreRetry {
     return null;
   }
 
-  async #awaitStop(missing: Error, onMissing: () => void): Promise<null> {
+  async #awaitStop(missing: Error, onMissing: OnMissing): Promise<null> {
     const { stopping } = this.#options.shutdown;
     this.#noteProblem(missing.message);
     this.#missing.abort();
     if (stopping.aborted) return null;
 
     const stopped = once(stopping, 'abort');
-    onMissing();
+    void onMissing(missing);
     await stopped;
     return null;
   }

@@ -64,8 +64,16 @@ export class ArchiveRole implements Role {
     const opened = await keeper.shared.openArchive(store, facts.last === null, signal);
     const { archive } = opened;
     const ended = new AbortController();
-    const onMissing = (): void => void this.#reopenOnceBack(archive, AbortSignal.any([signal, ended.signal]));
-    const archiver = keeper.startArchiver(opened, { writer, spool: access.openSpool, onMissing }, signal);
+    const running = AbortSignal.any([signal, ended.signal]);
+    const onMissing = async (error: Error): Promise<void> => {
+      const wasAway = await this.#awaitArchive(archive, running);
+      if (running.aborted) return;
+
+      // If only a part of the archive is missing, that may happen again, so the next turn must not begin at once.
+      if (wasAway) keeper.reopen();
+      else ended.abort(error);
+    };
+    const archiver = keeper.startArchiver(opened, { writer, spool: access.openSpool, onMissing }, running);
     facts.opened = { id: archive.id, format: archive.format };
     [keeper.halted, this.#refusal] = [null, null];
     const text = `${keeper.shared.name} generation ${opened.generation} is archiving to ${access.location}`;
@@ -74,7 +82,8 @@ export class ArchiveRole implements Role {
     const spool = { ...keeper.shared, archive, epoch: opened.epoch.document.epoch };
     void keepSpoolSettled(spool, archiver, (why) => (this.#keptSpool = why), ended.signal);
     try {
-      await endOf(archiver, clock, signal);
+      await endOf(archiver, clock, running);
+      ended.signal.throwIfAborted();
     } finally {
       ended.abort();
       facts.last = { numbers: archiver.status(), atMs: clock.monotonicMs() };
@@ -187,22 +196,25 @@ export class ArchiveRole implements Role {
     return refusedBecause(hint === undefined ? problem : sentences`${problem}. ${hint}`);
   }
 
-  /** The turn goes on while the archive is missing, because its archiver fills the spool. Never rejects. */
-  async #reopenOnceBack({ store, id, owner }: Archive, signal: AbortSignal): Promise<void> {
+  /**
+   * Waits while the archive is missing, so that its archiver goes on filling the spool. Resolves with `false` if there
+   * was nothing to wait for, and never rejects.
+   */
+  async #awaitArchive({ store, id, owner }: Archive, signal: AbortSignal): Promise<boolean> {
     const keeper = this.#keeper;
     const { access, clock } = keeper.shared;
     const place = access.location;
 
-    for (let tries = 1; !signal.aborted; tries += 1) {
+    for (let tries = 1; ; tries += 1) {
       const error = await openKnown(store, place, { id, place, owner }, signal).then(
         () => null,
         (failure: unknown) => failure,
       );
-      if (signal.aborted) return;
+
+      const isAway = isMissing(error) || error instanceof ArchiveStoreError;
+      if (!isAway || signal.aborted) return tries > 1;
 
       if (isMissing(error)) keeper.halted ??= this.#reportRefusal(error);
-      else if (!(error instanceof ArchiveStoreError)) return keeper.reopen();
-
       await clock.sleep(backoffMs(tries, LOOK_FIRST_MS, LOOK_MS_MAX), signal);
     }
   }

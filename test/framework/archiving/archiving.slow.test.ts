@@ -187,6 +187,26 @@ describe('an archive that is not ours', () => {
     expect(kept.archiving.view().lagMs).toBe(0);
   });
 
+  test('is reported and opened again if only its newest segment is gone', async () => {
+    const { begin, member, store, clock, state, archived } = world(createMemoryArchiveStore({ grows: true }));
+    const before = begin(FORMED);
+    await clock.runUntil(state(before, 'following'), 60_000);
+    member.write(3);
+    await archived(before);
+    before.stop.abort();
+
+    const kept = begin({ ...before.record, generation: 2 });
+    await clock.runUntil(state(kept, 'following'), 60_000);
+    const segments = [...store.objects.keys()].filter((key) => key.includes('/log/'));
+    store.objects.delete(segments.toSorted().at(-1) ?? expect.unreachable());
+    member.write(3);
+    await archived(kept);
+
+    expect(kept.told).toContainEqual(expect.stringMatching(/archiving has stopped.*lacks what was written/));
+    const { revisions } = await logOf(store);
+    expect(shown(revisions)).toEqual(shown(sampleRevisions(2n, member.revision)));
+  });
+
   test('is rejected if its epoch belongs to another cluster and the record lists no archive', async () => {
     const { clock, store, begin, state } = world();
     const archive = await make(store, 'archive-1', 'cluster-1');
