@@ -218,8 +218,8 @@ test('`backup list` keeps its JSON, and adds the second location', async (contex
 
 describe('a spool on this host', () => {
   test.for([
-    ['follower', 'state', 'start the follower'],
-    ['follower', 'home/.local/state/etcd-mesos/follower', 'start the follower'],
+    ['follower', 'state', 'A follower needs no etcd'],
+    ['follower', 'home/.local/state/etcd-mesos/follower', 'A follower needs no etcd'],
     ['scheduler', 'state', 'Only the scheduler'],
   ] as const)('of a %s in %s is named if it has more', async ([host, stateDir, remedy], context) => {
     const site = new TwoLocations(context, host);
