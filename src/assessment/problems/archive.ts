@@ -87,7 +87,7 @@ export const ARCHIVE_PROBLEMS = {
   'archive-incomplete': row('grave', 'data', 'NoUsableBackup', {
     meaning: 'No full backup and log lead to the newest revision.',
     guidance:
-      'Take a full backup at once. Then see [what is lost](reference/archive.md#damaged-or-missing-objects).',
+      'The archiver takes a full backup, and pauses for longer each time that this recurs. See [what is lost](reference/archive.md#damaged-or-missing-objects).',
     next: TEST_NOW,
   }),
   'archive-refused': row('grave', 'data', 'ArchiveStalled', {

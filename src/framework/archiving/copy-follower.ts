@@ -159,7 +159,7 @@ export class CopyFollower {
 }
 
 /** A new full backup mends the copy, once the archive has it and it is copied. */
-export function askForFull({ fulls, log }: Shared, reason: string): void {
+function askForFull({ fulls, log }: Shared, reason: string): void {
   fulls
     .now(reason)
     .catch((error: unknown) =>

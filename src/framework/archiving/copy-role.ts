@@ -7,7 +7,7 @@ import { hintOf } from '../../base/errors.ts';
 import { sentences } from '../../base/message.ts';
 import { isInUse, type PublishedArchive, type PublishedCopy } from '../../protocol/api/archive-view.ts';
 import type { ArchiveRole } from './archive-role.ts';
-import { askForFull, CopyFollower, type CopyProgress } from './copy-follower.ts';
+import { CopyFollower, type CopyProgress } from './copy-follower.ts';
 import type { ClusterFacts } from './host.ts';
 import {
   endOf,
@@ -45,8 +45,6 @@ export class CopyRole implements Role {
   readonly #first: ArchiveRole;
   #source: CopyFollower | Feed;
   #awaySinceMs: number | null = null;
-  /** The time of the last survey that has led to a full backup. */
-  #mendedAtMs: number | undefined;
 
   constructor(keeper: PlaceKeeper, first: ArchiveRole) {
     this.#keeper = keeper;
@@ -85,15 +83,6 @@ export class CopyRole implements Role {
       [this.#source, keeper.archiver] = [source, undefined];
       keeper.reopen();
     }
-    const survey = keeper.watch.published();
-    if (
-      this.#known().state !== 'following' ||
-      survey?.reachesPresent !== false ||
-      survey.atMs === this.#mendedAtMs
-    )
-      return;
-    this.#mendedAtMs = survey.atMs;
-    askForFull(keeper.shared, 'parts of the second backup location are missing');
   }
 
   progress(): Progress {

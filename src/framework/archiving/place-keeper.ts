@@ -12,6 +12,7 @@ import { FormatKeeper } from './format-keeper.ts';
 import type { ClusterFacts, OpenedArchive } from './host.ts';
 import { Lag } from './lag.ts';
 import { LifeKeeper } from './life-keeper.ts';
+import { Mender } from './mender.ts';
 import type { Place } from './places.ts';
 import type { KeptPlace, Progress, Shared } from './shared.ts';
 
@@ -59,7 +60,7 @@ const RETRY_FIRST_MS = 1_000;
 /** How long to wait for a stopping archiver to flush its buffered data. */
 const SETTLE_MS = 10_000;
 
-/** Keeps one place up to date, and does its chores: the survey, the format and the signs of life. */
+/** Keeps one place up to date, and does its chores: the survey, mending, the format and the signs of life. */
 export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
   readonly shared: Shared;
   readonly place: Place;
@@ -73,6 +74,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
   archiver: Archiver | undefined;
   /** Against the cluster, because a writer knows only what it has received. Each epoch gets a new one. */
   lag: Lag;
+  readonly #mender: Mender;
   readonly #format: FormatKeeper;
   #turn = new AbortController();
 
@@ -82,6 +84,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
     this.lag = new Lag(shared.clock);
     this.watch = watchPlace(this);
     this.life = new LifeKeeper(this);
+    this.#mender = new Mender(this, this.watch);
     this.#format = new FormatKeeper(this);
     this.role = roleOf(this);
   }
@@ -120,6 +123,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
     if (isNewEpoch) this.lag = new Lag(this.shared.clock);
     this.role.afterPass(cluster, isNewEpoch);
     this.watch.tick();
+    this.#mender.tick();
     this.#format.tick();
   }
 

@@ -28,6 +28,7 @@ export interface Shared extends ArchivingOptions, ArchiveHost {
 /** How far a place has come in the current epoch. */
 export interface Progress extends Pick<PublishedArchive, 'id' | 'state' | 'archivedRevision' | 'gaps'> {
   readonly lastFull: { readonly name: string } | null;
+  readonly fullWanted?: PublishedArchive['fullWanted'];
 }
 
 /** A `PlaceKeeper`, as its chores see it. */

@@ -19,6 +19,7 @@ async function startWorld() {
     ofFull: null as string | null,
     ofListing: null as Error | null,
     unreadable: '',
+    refusesFulls: false,
   };
   const denied = () => new ArchiveStoreError('denied', `${trouble.unreadable} cannot be read: EACCES`);
   const access: Partial<ArchiveAccess> = {
@@ -30,6 +31,10 @@ async function startWorld() {
           yield options.marksUnreadable && one.key === trouble.unreadable
             ? { ...one, unreadable: denied() }
             : one;
+      },
+      async put(key, content, options) {
+        if (trouble.refusesFulls && key.includes('/fulls/')) throw new ArchiveStoreError('full', 'no room');
+        return await store.put(key, content, options);
       },
       async *read(key, options) {
         if (key === trouble.unreadable) throw denied();
@@ -63,6 +68,7 @@ async function startWorld() {
     codes: () => archiveWarningsOf(view(), clock.wallMs()).map(({ code }) => code),
     lastTest: () => lastTestOf(view(), clock.wallMs()),
     segments: () => [...store.objects.keys()].filter((key) => key.includes('/log/')).sort(),
+    fulls: () => [...store.objects.keys()].filter((key) => key.includes('/fulls/')),
     backupNow: async () => {
       await clock.during(kept.archiving.fullNow('test'));
       await clock.advance(10_000);
@@ -137,19 +143,40 @@ test('damaged results are not trusted, and a test replaces them', async () => {
 });
 
 test.for([
-  ['an earlier', -2, ['archive-incomplete', 'archive-damaged']],
-  ['the last', -1, ['archive-incomplete']],
-] as const)('%s segment that disappears is noticed though nobody looks', async ([, at, expected]) => {
-  const { clock, store, codes, view, segments, restart, backupNow } = await startWorld();
-  await restart();
-  await restart();
-  expect(view().lastSurvey).toMatchObject({ reachesPresent: true, damage: [] });
-  store.objects.delete(segments().at(at) ?? '');
-  await clock.advance(2 * MINUTE_MS);
-  expect(codes()).toEqual(expected);
-  if (at === -1) return;
-  await backupNow();
-  expect(codes()).toEqual(['archive-damaged']);
+  ['an earlier', -2, ['archive-damaged']],
+  ['the last', -1, []],
+] as const)(
+  '%s segment that disappears is noticed and mended though nobody looks',
+  async ([, at, lasting]) => {
+    const { clock, store, trouble, codes, view, segments, restart } = await startWorld();
+    await restart();
+    await restart();
+    expect(view().lastSurvey).toMatchObject({ reachesPresent: true, damage: [] });
+
+    trouble.refusesFulls = true;
+    store.objects.delete(segments().at(at) ?? '');
+    await clock.advance(2 * MINUTE_MS);
+    expect(codes()).toEqual(expect.arrayContaining(['archive-incomplete', ...lasting]));
+
+    trouble.refusesFulls = false;
+    await clock.advance(5 * MINUTE_MS);
+    expect([codes(), view().lastSurvey?.reachesPresent]).toEqual([lasting, true]);
+  },
+);
+
+test('a deleted full backup is taken again, but ever more rarely if each one is deleted', async () => {
+  const { clock, store, codes, fulls } = await startWorld();
+
+  let deletions = 0;
+  for (let minute = 0; minute < 40; minute += 1) {
+    if (fulls().length > 0) deletions += 1;
+    for (const key of fulls()) store.objects.delete(key);
+    await clock.advance(MINUTE_MS);
+  }
+
+  // The first backup, one at once, and one each after 1, 2, 4, 8 and 16 minutes.
+  expect(deletions).toBe(7);
+  expect(codes()).toContain('archive-incomplete');
 });
 
 test('an archive that takes writes but cannot be listed is not called restorable', async () => {
@@ -162,13 +189,13 @@ test('an archive that takes writes but cannot be listed is not called restorable
   expect(codes()).toEqual([]);
 });
 
-test('an unreadable segment is noticed, and the next scheduler goes on with a new full backup', async () => {
+test('an unreadable segment is noticed, and this scheduler and the next go on from a new full backup', async () => {
   const { clock, trouble, codes, view, segments, restart } = await startWorld();
   await restart();
   await restart();
   trouble.unreadable = segments().at(-3) ?? '';
   await clock.advance(2 * MINUTE_MS);
-  expect(codes()).toEqual(['archive-incomplete', 'archive-damaged']);
+  expect(codes()).toEqual(['archive-damaged']);
   expect(view().lastSurvey?.damage).toEqual([expect.stringContaining('EACCES')]);
   await restart();
   await clock.advance(2 * MINUTE_MS);
