@@ -111,7 +111,7 @@ describe('recover', () => {
     expect(result).toMatchObject({
       code: 1,
       commands: [],
-      stderr: expect.stringContaining('--source disks'),
+      stderr: expect.stringMatching(/Mount or repair it.*--source disks/s),
     });
     const read = {
       ...view,

@@ -92,8 +92,8 @@ async function recover(flags: Flags): Promise<void> {
   const choice = choose(outlook, flags.source);
   const { source, loss } = choice;
   if (flags.source === undefined && source === 'disks' && view.archive !== null && !outlook.archiveRead) {
-    throw new RecoveryCommandError('no-source', 'the archive has not been read, and may hold later writes', {
-      hint: 'Try again in a moment. To recover without the archive, add --source disks.',
+    throw new RecoveryCommandError('no-source', 'the archive cannot be read, and may hold later writes', {
+      hint: 'Mount or repair it, and try again. To recover without the archive, add --source disks.',
     });
   }
   await client.assertAllowed(RECOVER_PATH);

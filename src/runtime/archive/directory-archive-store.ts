@@ -14,6 +14,7 @@ import {
   throwIfAborted,
 } from '../../backup/store/store-port.ts';
 import { describeError, hasCode } from '../../base/errors.ts';
+import { readHint } from '../../base/message.ts';
 import { syncDirectory } from '../../member/durable-file.ts';
 import { DIRECTORY_CAPABILITIES } from '../../protocol/stores/capabilities.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
@@ -80,7 +81,7 @@ export async function openDirectoryArchiveStore(
   };
 
   if (readOnly) await assertReadable(root);
-  else await attempt('the archive cannot be used', async () => await directory.prepare());
+  else await prepareToWrite(directory, root);
   return {
     place: root,
     capabilities: DIRECTORY_CAPABILITIES,
@@ -272,6 +273,22 @@ async function tryReading(file: string): Promise<void> {
 
 const entriesOf = async (directory: string): Promise<readonly Dirent[]> =>
   (await unlessAbsent(readdir(directory, { withFileTypes: true }))) ?? [];
+
+async function prepareToWrite(directory: ObjectDirectory, root: string): Promise<void> {
+  try {
+    await directory.prepare();
+  } catch (cause) {
+    const error = storeError(root, 'the archive cannot be used', cause);
+    if (error.code !== 'denied') throw error;
+
+    // A bare mount point usually belongs to root, and must not be given to the service.
+    const entries = await entriesOf(root).catch(() => null);
+    if (entries?.length !== 0) throw error;
+
+    const message = `${error.message}. Nothing is stored there, so check first that its file system is mounted`;
+    throw new ArchiveStoreError('denied', message, { cause, hint: readHint(error) });
+  }
+}
 
 async function assertReadable(root: string): Promise<void> {
   try {

@@ -115,6 +115,17 @@ test.for([
   },
 );
 
+test('a directory that cannot be written is suspected of not being mounted only if it is empty', async () => {
+  const mountPoint = join(directory, 'mount-point');
+  mkdirSync(mountPoint, { mode: 0o500 });
+  await expect(openDirectoryArchiveStore(mountPoint)).rejects.toThrow(/EACCES.*is mounted/);
+  await expect(openDirectoryArchiveStore(join(mountPoint, 'etcd'))).rejects.toThrow(/EACCES.*is mounted/);
+
+  closed.push(root);
+  chmodSync(root, 0o500);
+  await expect(openDirectoryArchiveStore(root)).rejects.toThrow(/EACCES(?!.*is mounted)/);
+});
+
 test('an unreadable earlier epoch does not hide the newest, and an unreadable newest one is not skipped', async () => {
   const later = await ModelArchive.create();
   await later.log(puts(2, 10));
