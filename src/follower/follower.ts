@@ -3,7 +3,6 @@ import { readEndPins } from '../backup/follow/end-pins.ts';
 import { FollowedCluster } from '../backup/follow/followed-cluster.ts';
 import { isPredecessor, writerName } from '../backup/follow/follower-names.ts';
 import type { Archive } from '../backup/log/archive.ts';
-import type { Full } from '../backup/log/full.ts';
 import type { Pin } from '../backup/log/stored-retention.ts';
 import { ArchiveStoreError } from '../backup/store/store-port.ts';
 import { backoffMs } from '../base/backoff.ts';
@@ -12,6 +11,7 @@ import { formatAge } from '../base/duration.ts';
 import { CodedError, describeError, hasCode } from '../base/errors.ts';
 import { findWriter, WATCH_MS } from '../framework/adoption/living-writer.ts';
 import { SIGN_MS } from '../framework/archiving/life-keeper.ts';
+import type { TakenFull } from '../framework/archiving/verified-fulls.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { FollowerView } from '../protocol/api/follower-view.ts';
 import {
@@ -145,7 +145,7 @@ export class Follower {
   }
 
   /** Takes a full backup and verifies it with a test restore. Rejects with an `ArchiveError` unless this is the writer. */
-  async fullNow(reason: string): Promise<Full> {
+  async fullNow(reason: string): Promise<TakenFull> {
     if (this.#session !== null) return await this.#session.upkeep.shared.fulls.now(reason);
     throw new ArchiveError(
       'missing',

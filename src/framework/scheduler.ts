@@ -1,5 +1,4 @@
 import { archiveEndsOf } from '../assessment/archive-status.ts';
-import type { Full } from '../backup/log/full.ts';
 import { describeError } from '../base/errors.ts';
 import {
   type Clock,
@@ -29,6 +28,7 @@ import { createFirstStartCheck } from './adoption/first-start-check.ts';
 import type { OldClusterPorts } from './adoption/old-cluster.ts';
 import type { ArchiveAccess } from './archiving/archive-access.ts';
 import { type Archiving, ConfiguredArchiving, NO_ARCHIVING } from './archiving/archiving.ts';
+import type { TakenFull } from './archiving/verified-fulls.ts';
 import { createCommandQueue } from './command-queue.ts';
 import { frameworkInfoOf, type SchedulerConfig } from './config.ts';
 import { createDrillKeeper, type Drills } from './drills/drill-keeper.ts';
@@ -78,7 +78,7 @@ export interface Scheduler {
    * (`missing`) if no archive is configured or the archiver is not running.
    * @param reason a human-readable note that is stored with the backup.
    */
-  fullNow(reason: string): Promise<Full>;
+  fullNow(reason: string): Promise<TakenFull>;
   /**
    * Checks that the archive can restore the requested point. Rejects with a `RestoreError` if that point cannot be
    * restored. Rejects with an `ArchiveError`, `ArchiveStoreError` or `DeadlineError` if there is no readable archive.

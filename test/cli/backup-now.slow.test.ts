@@ -67,6 +67,15 @@ describe('backup now', () => {
     ]);
   });
 
+  test('says if only the second backup location has it', async () => {
+    const { url } = await schedulerOf({ 'POST /v1/backup': [[200, { ...TAKEN, onlyIn: '/mnt/copy' }]] });
+    const { code, stdout } = await runCli(['backup', 'now', '--scheduler', url]);
+    expect([code, stdout]).toEqual([
+      0,
+      expect.stringContaining('only in the second backup location, /mnt/copy'),
+    ]);
+  });
+
   test('prints the response as JSON, and does not wait with --no-wait', async () => {
     const { url } = await schedulerOf({ 'POST /v1/backup': [[202, UNDER_WAY]] });
     const { code, stdout } = await runCli(['backup', 'now', '--no-wait', '--json', '--scheduler', url]);

@@ -5,7 +5,7 @@ import { againstWhat } from '../../assessment/evidence.ts';
 import { formatAge } from '../../base/duration.ts';
 import { hasCode } from '../../base/errors.ts';
 import { command, type Message, readMessage, sentences } from '../../base/message.ts';
-import { printableAll } from '../../base/printable-text.ts';
+import { printable, printableAll } from '../../base/printable-text.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import { type BackupAnswer, backupAnswerSchema } from '../../protocol/api/answers.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -78,8 +78,12 @@ const parseAnswer = (text: string): BackupAnswer => backupAnswerSchema.parse(JSO
 
 function describe(answer: BackupAnswer): Message {
   if (answer.outcome === 'under-way') return sentences`${answer.message}; see ${command('backup status')}`;
-  const { name, revision, sizeBytes } = answer;
-  return `full backup ${name} was taken and verified: revision ${revision}, ${formatBytes(sizeBytes)} (${againstWhat(0)})`;
+
+  const { name, revision, sizeBytes, onlyIn } = answer;
+  const taken = `full backup ${name} was taken and verified: revision ${revision}, ${formatBytes(sizeBytes)} (${againstWhat(0)})`;
+  if (onlyIn === undefined) return taken;
+
+  return `${taken}. It is only in the second backup location, ${printable(onlyIn)}, because the first takes no writes`;
 }
 
 async function showStatus(flags: QueryFlags, running: Command): Promise<void> {

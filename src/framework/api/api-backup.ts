@@ -131,7 +131,7 @@ async function respondWithOutcome(
       );
     }
     case 'taken': {
-      const { name, document } = outcome.full;
+      const { name, document, onlyIn } = outcome.full;
       const { sizeBytes, startedAtMs } = document;
       const revision = String(revisionOf(outcome.full));
       return json(context, {
@@ -140,6 +140,7 @@ async function respondWithOutcome(
         revision,
         sizeBytes,
         startedAtMs,
+        onlyIn,
       } satisfies BackupAnswer);
     }
   }

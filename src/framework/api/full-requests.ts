@@ -1,6 +1,6 @@
-import type { Full } from '../../backup/log/full.ts';
 import { keepNewest } from '../../base/newest-entries.ts';
 import type { Clock } from '../../base/ports.ts';
+import type { TakenFull } from '../archiving/verified-fulls.ts';
 
 /** Tracks requested full backups. A backup can outlast an HTTP request, so clients poll for the result by ID. */
 export interface FullRequests {
@@ -12,7 +12,7 @@ export interface FullRequests {
 
 export type FullOutcome =
   | { readonly kind: 'under-way' }
-  | { readonly kind: 'taken'; readonly full: Full }
+  | { readonly kind: 'taken'; readonly full: TakenFull }
   | { readonly kind: 'failed'; readonly error: unknown };
 
 /**
@@ -30,7 +30,7 @@ interface Request {
 
 export function createFullRequests(options: {
   readonly clock: Clock;
-  readonly fullNow: (reason: string) => Promise<Full>;
+  readonly fullNow: (reason: string) => Promise<TakenFull>;
 }): FullRequests {
   const { clock, fullNow } = options;
   const requests = new Map<string, Request>();

@@ -2,7 +2,6 @@ import type { ArchiverStatus } from '../../backup/archiver/archiver-status.ts';
 import { laterOf } from '../../backup/backend/revision-key.ts';
 import { ArchiveError } from '../../backup/errors.ts';
 import type { Archive } from '../../backup/log/archive.ts';
-import type { Full } from '../../backup/log/full.ts';
 import { withNewestFullOf } from '../../backup/recovery/lent-full.ts';
 import { targetOf } from '../../backup/restore/restore-target.ts';
 import { ArchiveStoreError } from '../../backup/store/store-port.ts';
@@ -23,6 +22,7 @@ import { placeWith } from './restore-place.ts';
 import { createSchedulerHost, type SchedulerHost } from './scheduler-host.ts';
 import type { ArchivingOptions } from './shared.ts';
 import { Upkeep } from './upkeep.ts';
+import type { TakenFull } from './verified-fulls.ts';
 
 /* The scheduler's one door to its backups: their `Upkeep`, and what a recovery reads through `places.ts`. */
 
@@ -114,7 +114,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
    * Takes a full backup and verifies it with a test restore. Does not retry on failure. Rejects with an `ArchiveError`
    * (`missing`) if the archiver is not running.
    */
-  async fullNow(reason: string): Promise<Full> {
+  async fullNow(reason: string): Promise<TakenFull> {
     return await this.#upkeep.shared.fulls.now(reason);
   }
 

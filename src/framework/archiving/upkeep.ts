@@ -1,6 +1,5 @@
 import type { Archiver } from '../../backup/archiver/archiver.ts';
 import { ArchiveError } from '../../backup/errors.ts';
-import type { Full } from '../../backup/log/full.ts';
 import { Pace } from '../../backup/upkeep/pace.ts';
 import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
 import { ArchiveRole } from './archive-role.ts';
@@ -8,7 +7,7 @@ import { CopyRole } from './copy-role.ts';
 import type { ArchiveHost, ClusterFacts } from './host.ts';
 import { PlaceKeeper } from './place-keeper.ts';
 import type { ArchivingOptions, Shared } from './shared.ts';
-import { VerifiedFulls } from './verified-fulls.ts';
+import { type TakenFull, VerifiedFulls } from './verified-fulls.ts';
 
 /*
  * A place is the archive or its copy. A client's write gets there like this:
@@ -85,8 +84,14 @@ export class Upkeep {
     return isInUse(this.archive.progress()) ? undefined : this.copy?.archiver;
   }
 
-  readonly #takeFull = async (reason: string): Promise<Full> => {
-    const archiver = this.feeder ?? (this.archive.halted === null ? this.archive.archiver : undefined);
+  readonly #takeFull = async (reason: string): Promise<TakenFull> => {
+    const { feeder, copy } = this;
+    if (feeder !== undefined && copy !== undefined) {
+      const full = await feeder.fullNow(reason, { verify: true });
+      return { ...full, onlyIn: copy.place.access.location };
+    }
+
+    const archiver = this.archive.halted === null ? this.archive.archiver : undefined;
     if (archiver !== undefined) return await archiver.fullNow(reason, { verify: true });
 
     const isWaiting = this.archive.halted?.state === 'waiting';

@@ -6,9 +6,14 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import type { VerifiedFull } from '../../reconcile/observation.ts';
 import type { HostPasses } from './host.ts';
 
+export interface TakenFull extends Full {
+  /** The second backup location, if the first took no writes. It will never get this backup. */
+  readonly onlyIn?: string;
+}
+
 interface VerifiedFullsOptions {
   /** Takes a full backup and verifies it with a test restore. Does not retry on failure. */
-  readonly take: (reason: string) => Promise<Full>;
+  readonly take: (reason: string) => Promise<TakenFull>;
   readonly passes: HostPasses;
   readonly clock: Clock;
   readonly log: Logger;
@@ -34,7 +39,7 @@ export class VerifiedFulls {
     this.#options = options;
   }
 
-  async now(reason: string): Promise<Full> {
+  async now(reason: string): Promise<TakenFull> {
     const rollout = this.#options.passes.newest?.rolloutId ?? null;
     const full = await this.#options.take(reason);
     [this.newest, this.#unverified] = [{ finishedAtMs: full.document.finishedAtMs, rollout }, 0];

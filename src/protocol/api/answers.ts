@@ -49,6 +49,8 @@ export const backupAnswerSchema = z.discriminatedUnion('outcome', [
     sizeBytes: z.number().min(0),
     /** Unix time in milliseconds. */
     startedAtMs: z.number(),
+    /** The second backup location, if the backup is not in the first. */
+    onlyIn: z.string().optional(),
   }),
   /** The backup is still in progress. Use `id` to poll for the result. */
   z.object({

@@ -87,6 +87,13 @@ describe('POST /v1/backup', () => {
     ]);
   });
 
+  test('names the second backup location if only that has the backup', async () => {
+    const { post } = apiOf(sampleArchive(), {
+      fullNow: () => Promise.resolve({ ...FULL, onlyIn: '/mnt/copy' }),
+    });
+    expect(await answerOf(await post())).toEqual([200, { ...TAKEN, onlyIn: '/mnt/copy' }]);
+  });
+
   test('returns an ID to poll if the full backup takes too long', async () => {
     let taken: (full: Full) => void = () => undefined;
     const fullNow = () =>

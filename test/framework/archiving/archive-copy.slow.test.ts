@@ -269,6 +269,15 @@ describe('while the archive is away', () => {
     return all;
   }
 
+  test('a requested full backup says that only the copy has it', async () => {
+    const { clock, faults, kept, view, until } = await fed();
+    expect((await clock.during(kept.archiving.fullNow('test'))).onlyIn).toBe('/mnt/copy');
+
+    faults.isArchiveAway = false;
+    await until(() => view().isFed === undefined);
+    expect((await clock.during(kept.archiving.fullNow('test'))).onlyIn).toBeUndefined();
+  });
+
   test('the copy gets the writes, and follows again once the archive has caught up', async () => {
     const { member, faults, kept, view, until, copied, archived, codes, choose } = await fed();
     expect(await choose()).toMatchObject({ name: 'copy', restorable: { revision: String(member.revision) } });
