@@ -65,7 +65,10 @@ test('members that are killed for memory get a larger --mem without a quorum, an
   }
   await trial.command('pod', 'restart', unmounted[0].slot, '--force');
   await clients.awaitWrites(10);
-  expect((await trial.settled('three members')).record.epoch).toEqual(before.record.epoch);
+  // The quorum may return before the third member has noticed its disk. That member is then replaced.
+  const { epoch, seats } = (await trial.settled('three members')).record;
+  expect(epoch.token).toBe(before.record.epoch.token);
+  expect(seats.map(({ id }) => id)).toContain(unmounted[0].id);
   expect(await clients.lostWrites()).toEqual([]);
 });
 
@@ -148,7 +151,9 @@ test('a value of 8 MiB passes the proxy, the archive, the undo, and a recovery f
   const trial = await startRecoveryTrial(context);
   trial.start('--archive', trial.archive);
   await trial.inStage('closed');
-  await restartWith(trial, '--archive', trial.archive, '--etcd-flags', `--max-request-bytes=${10 * MIB}`);
+  // A new epoch has no proven loss bound in its first seconds, so an automatic recovery might ask after all.
+  const args = ['--archive', trial.archive, '--auto-reseed=false'];
+  await restartWith(trial, ...args, '--etcd-flags', `--max-request-bytes=${10 * MIB}`);
   await trial.settled('the flag to be rolled out', ({ seats }) =>
     seats.every(({ pinned }) => pinned.etcd.flags),
   );
@@ -177,6 +182,8 @@ test('a value of 8 MiB passes the proxy, the archive, the undo, and a recovery f
     const lost = (await trial.members()).slice(0, epoch);
     await trial.hosts.powerOff(...lost);
     await trial.hosts.replace(...lost);
+    await trial.awaitOutlook('asking');
+    await trial.command('recover', '--yes');
     const { result } = await trial.recovered(epoch);
     expect([result?.sourceSeat === null, await isStored()]).toEqual([lost.length === 3, true]);
   }
