@@ -69,9 +69,11 @@ export class ArchiveRole implements Role {
       const wasAway = await this.#awaitArchive(archive, running);
       if (running.aborted) return;
 
-      // If only a part of the archive is missing, that may happen again, so the next turn must not begin at once.
-      if (wasAway) keeper.reopen();
-      else ended.abort(error);
+      if (wasAway) return keeper.reopen();
+
+      // Only a part of the archive is missing. That may happen again, so the next turn must not begin at once.
+      keeper.watch.noteLoss(error.message);
+      ended.abort(error);
     };
     const archiver = keeper.startArchiver(opened, { writer, spool: access.openSpool, onMissing }, running);
     facts.opened = { id: archive.id, format: archive.format };

@@ -2,6 +2,7 @@ import { laterOf } from '../../backup/backend/revision-key.ts';
 import { revisionOf } from '../../backup/log/full.ts';
 import { type ArchiveSurvey, surveyArchive } from '../../backup/upkeep/survey.ts';
 import { withDeadline } from '../../base/deadline.ts';
+import { DAY_MS } from '../../base/duration.ts';
 import { describeError } from '../../base/errors.ts';
 import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { KeptPlace, Progress, Shared } from './shared.ts';
@@ -52,12 +53,27 @@ function reachesPresent(window: ArchiveWindow, archive: Progress, epoch: number)
   return lastFull !== null && lastFull.name === archive.lastFull?.name ? false : null;
 }
 
+/** Names what was stored last, if it is gone. Pruning never removes that, and a gap does not explain it. */
+function lossIn(window: ArchiveWindow, archive: Progress, epoch: number): string | null {
+  if ('problem' in window || reachesPresent(window, archive, epoch) !== false) return null;
+
+  const found = window.survey.epochs.find(({ document }) => document.epoch === epoch);
+  const { lastFull, archivedRevision } = window.before;
+  if (lastFull !== null && found?.fulls.every(({ name }) => name !== lastFull.name) === true)
+    return `the full backup ${lastFull.name} was missing`;
+
+  const isShort = BigInt(found?.log?.lastRevision ?? 0) < BigInt(archivedRevision);
+  return isShort ? `the log no longer reached revision ${archivedRevision}` : null;
+}
+
 /** Surveys a place while the scheduler runs, for the status and the page. */
 export interface PlaceWatch {
   /** Starts a survey if one is due. */
   tick(): void;
   /** Surveys sooner, for somebody who is looking. Resolves with `null` while nothing is known, and never rejects. */
   window(): Promise<ArchiveWindow | null>;
+  /** Reports for a day that the place has lost something. Once that is mended, no survey would show it. */
+  noteLoss(problem: string): void;
   published(): Exclude<PublishedArchive['lastSurvey'], undefined>;
 }
 
@@ -103,6 +119,15 @@ export function watchPlace(
   /** The archive has been out of use since the last survey began, so its failure says nothing about the present. */
   let wasAway = false;
   let waiting = Promise.resolve();
+  let loss: { readonly text: string; readonly atMs: number } | null = null;
+
+  const noteLoss = (problem: string): void => {
+    loss = { text: `at ${new Date(clock.wallMs()).toISOString()}, ${problem}`, atMs: clock.monotonicMs() };
+  };
+  const shownDamage = (): string[] => {
+    if (damage.length > 0) return damage.slice(0, DAMAGE_SHOWN_MAX);
+    return loss !== null && clock.monotonicMs() - loss.atMs < DAY_MS ? [loss.text] : [];
+  };
 
   const read = async (before: Progress): Promise<void> => {
     const [atMs, startedAtMs] = [clock.wallMs(), clock.monotonicMs()];
@@ -124,6 +149,11 @@ export function watchPlace(
       known = suspected.every((one) => damage.includes(one)) ? first : await look();
       damage = damageIn(known).filter((one) => suspected.includes(one));
       tookMs = clock.monotonicMs() - startedAtMs;
+
+      // Damage that a survey can see is reported for as long as it lasts, and no longer.
+      const lost =
+        known && damage.length === 0 ? lossIn(known, kept.progress(), passes.newest?.epoch ?? 0) : null;
+      if (lost !== null) noteLoss(lost);
     } catch (error) {
       isReading = false;
       if (within.aborted) return;
@@ -160,11 +190,12 @@ export function watchPlace(
       await waiting;
       return known;
     },
+    noteLoss,
     published: () =>
       known && {
         atMs: known.atMs,
         problem: 'problem' in known && !wasAway ? known.problem : null,
-        damage: damage.slice(0, DAMAGE_SHOWN_MAX),
+        damage: shownDamage(),
         reachesPresent: reachesPresent(known, kept.progress(), passes.newest?.epoch ?? 0),
         ...(epochsOf(known).some(({ listedFrom }) => listedFrom !== undefined) && { isPartial: true }),
       },

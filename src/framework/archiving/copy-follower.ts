@@ -7,6 +7,7 @@ import type { Full } from '../../backup/log/full.ts';
 import { describeError } from '../../base/errors.ts';
 import { isInUse, type PublishedCopy } from '../../protocol/api/archive-view.ts';
 import type { PlaceKeeper, Role } from './place-keeper.ts';
+import { archiveIn } from './places.ts';
 import type { Shared } from './shared.ts';
 import { targetIn } from './store-opening.ts';
 
@@ -65,7 +66,7 @@ export class CopyFollower {
     const { access, passes, pace, clock, ids, log } = this.#keeper.shared;
     const store = await (access.openToRead?.(signal) ?? access.open(signal));
     const from = await openArchive(store, { archiveId: this.#first.progress().id, owner: null }, signal);
-    const to = await openCopy(from, await targetIn(this.#keeper.shared, this.#keeper.place, signal), signal);
+    const to = await this.#open(from, signal);
     const onFull = (): void => {
       this.#news.full = true;
     };
@@ -106,6 +107,19 @@ export class CopyFollower {
     } finally {
       await copier.close();
     }
+  }
+
+  async #open(from: Archive, signal: AbortSignal): Promise<Archive> {
+    const { shared, place, watch } = this.#keeper;
+    const target = await targetIn(shared, place, signal);
+
+    const hadBackups = this.progress().lastFull !== null;
+    if (hadBackups && (await archiveIn(target.store, signal)) === null)
+      watch.noteLoss(
+        'it was empty, and is being filled again. If it is a mount point, check that it is mounted',
+      );
+
+    return await openCopy(from, target, signal);
   }
 
   async #copyAll(copier: Copier, to: Archive, signal: AbortSignal): Promise<void> {

@@ -176,16 +176,23 @@ test('the copy is pruned once a second clock confirms the time', async () => {
 });
 
 test('a place that holds another archive is refused, and an emptied one is filled again', async () => {
-  const { second, view, until, copied } = setUp();
+  const { second, view, until, copied, codes } = setUp();
   await sampleArchive(second, 'another');
   await until(() => view().state === 'refused');
   expect(view().problem).toContain('holds archive another');
   second.objects.clear();
   await copied();
+  await until(() => view().lastSurvey != null);
+  expect(codes()).toEqual([]);
+
   second.objects.clear();
   await until(() => second.objects.has('archive.json'));
   await copied();
   expect(fullsIn(second)).toHaveLength(1);
+  expect([codes(), view().lastSurvey?.damage]).toEqual([
+    ['archive-copy-damaged'],
+    [expect.stringContaining('it was empty')],
+  ]);
 });
 
 describe('a recovery reads the copy if the archive', () => {

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { HOUR_MS } from '../../../src/base/duration.ts';
 import { watchPlace } from '../../../src/framework/archiving/archive-window.ts';
 import { Passes } from '../../../src/framework/archiving/passes.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
@@ -13,6 +14,8 @@ function startWorld(takesMs: number, outcome: 'fails' | 'succeeds') {
     clock,
     open: () => window(),
     tick: () => tick(),
+    noteLoss: (problem: string) => noteLoss(problem),
+    damage: (): readonly string[] | undefined => published()?.damage,
     problem: (): string | null | undefined => published()?.problem,
     refreshFor: async (ms: number): Promise<number> => {
       for (let passed = 0; passed < ms; passed += 3_000) {
@@ -29,7 +32,11 @@ function startWorld(takesMs: number, outcome: 'fails' | 'succeeds') {
     return null;
   };
   const shared = { passes: new Passes(() => undefined), clock, ended: new AbortController().signal };
-  const { window, tick, published } = watchPlace({ place: { open }, progress: () => world.view, shared });
+  const { window, tick, noteLoss, published } = watchPlace({
+    place: { open },
+    progress: () => world.view,
+    shared,
+  });
   return world;
 }
 
@@ -54,6 +61,17 @@ test('a survey that an outage has failed is no problem after the outage, and is 
   world.tick();
   await world.clock.advance(2_500);
   expect([world.surveys, world.problem()]).toEqual([2, 'no answer']);
+});
+
+test('a loss is reported for a day', async () => {
+  const world = startWorld(1, 'fails');
+  await world.refreshFor(3_000);
+  world.noteLoss('a file was missing');
+
+  await world.clock.advance(23 * HOUR_MS);
+  expect(world.damage()).toEqual([expect.stringContaining('a file was missing')]);
+  await world.clock.advance(HOUR_MS);
+  expect(world.damage()).toEqual([]);
 });
 
 test('a survey that fails at once is repeated every minute', async () => {

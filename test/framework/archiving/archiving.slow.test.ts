@@ -203,6 +203,10 @@ describe('an archive that is not ours', () => {
     await archived(kept);
 
     expect(kept.told).toContainEqual(expect.stringMatching(/archiving has stopped.*lacks what was written/));
+    await clock.advance(120_000);
+    expect(kept.archiving.view().lastSurvey?.damage).toEqual([
+      expect.stringContaining('lacks what was written'),
+    ]);
     const { revisions } = await logOf(store);
     expect(shown(revisions)).toEqual(shown(sampleRevisions(2n, member.revision)));
   });

@@ -143,26 +143,36 @@ test('damaged results are not trusted, and a test replaces them', async () => {
 });
 
 test.for([
-  ['an earlier', -2, ['archive-damaged']],
-  ['the last', -1, []],
-] as const)(
-  '%s segment that disappears is noticed and mended though nobody looks',
-  async ([, at, lasting]) => {
-    const { clock, store, trouble, codes, view, segments, restart } = await startWorld();
-    await restart();
-    await restart();
-    expect(view().lastSurvey).toMatchObject({ reachesPresent: true, damage: [] });
+  ['an earlier', -2],
+  ['the last', -1],
+] as const)('%s segment that disappears is noticed and mended though nobody looks', async ([, at]) => {
+  const { clock, store, trouble, codes, view, segments, restart } = await startWorld();
+  await restart();
+  await restart();
+  expect(view().lastSurvey).toMatchObject({ reachesPresent: true, damage: [] });
 
-    trouble.refusesFulls = true;
-    store.objects.delete(segments().at(at) ?? '');
-    await clock.advance(2 * MINUTE_MS);
-    expect(codes()).toEqual(expect.arrayContaining(['archive-incomplete', ...lasting]));
+  trouble.refusesFulls = true;
+  store.objects.delete(segments().at(at) ?? '');
+  await clock.advance(2 * MINUTE_MS);
+  expect(codes()).toEqual(expect.arrayContaining(['archive-incomplete', 'archive-damaged']));
 
-    trouble.refusesFulls = false;
-    await clock.advance(5 * MINUTE_MS);
-    expect([codes(), view().lastSurvey?.reachesPresent]).toEqual([lasting, true]);
-  },
-);
+  trouble.refusesFulls = false;
+  await clock.advance(5 * MINUTE_MS);
+  expect([codes(), view().lastSurvey?.reachesPresent]).toEqual([['archive-damaged'], true]);
+});
+
+test('the loss of the only full backup is reported, although a new one is taken', async () => {
+  const { clock, store, codes, view, fulls } = await startWorld();
+  const lost = view().lastFull?.name;
+
+  for (const key of fulls()) store.objects.delete(key);
+  await clock.advance(3 * MINUTE_MS);
+  expect(codes()).toEqual(['archive-damaged']);
+  expect(view().lastSurvey).toMatchObject({
+    reachesPresent: true,
+    damage: [expect.stringContaining(`the full backup ${lost} was missing`)],
+  });
+});
 
 test('a deleted full backup is taken again, but ever more rarely if each one is deleted', async () => {
   const { clock, store, codes, fulls } = await startWorld();
