@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { isSameArtifact, tarballId, writePin } from '../../src/protocol/artifact-pin.ts';
+import type { Probe } from '../../src/protocol/member-status.ts';
 import { parseRecord } from '../../src/protocol/record/stored-record.ts';
-import { SmallWorld } from './small-world.ts';
+import { type SmallMember, SmallWorld } from './small-world.ts';
 
 const SLOTS = ['etcd-0', 'etcd-1', 'etcd-2'];
 
@@ -10,6 +11,18 @@ function wholeWorld(): SmallWorld {
   world.until(() => world.isWhole());
   world.story.length = 0;
   return world;
+}
+
+/** While `isLate`, each supervisor reports the last probe that it made before. */
+class LateWorld extends SmallWorld {
+  isLate = false;
+  readonly #probes = new Map<SmallMember, Probe>();
+
+  protected override probe(member: SmallMember): Probe {
+    const probe = (this.isLate ? this.#probes.get(member) : undefined) ?? super.probe(member);
+    this.#probes.set(member, probe);
+    return probe;
+  }
 }
 
 /** Makes the supervisor report the given data problem, or intact data if `null`. */
@@ -58,6 +71,18 @@ describe('without a quorum', () => {
       Object.assign(world.member(slot), { phase: 'stopped', identity: identities[at] });
     }
     world.until(() => world.isWhole());
+  });
+
+  it('blank volumes are kept although the survivor’s last read still had a quorum', () => {
+    const world = new LateWorld();
+    world.until(() => world.isWhole());
+
+    world.isLate = true;
+    for (const slot of SLOTS.slice(1)) Object.assign(world.member(slot), { phase: 'idle', identity: null });
+    world.step();
+
+    expect(lostSlots(world)).toEqual([]);
+    expect(world.last?.blocked.map(({ code }) => code)).toContain('volume-blank');
   });
 
   it('members abandoned by an older release are restarted with their intact data, even after their tasks have ended', () => {

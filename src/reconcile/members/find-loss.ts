@@ -61,10 +61,15 @@ function dataLoss(pass: Pass, seat: DraftSeat): Loss | null {
     };
   }
   // An empty volume on which etcd once ran has lost its data. It must not be reinitialized (invariant S5).
-  if (seat.data.started && status.phase === 'idle' && status.identity === null) {
+  if (isVolumeBlank(pass, seat)) {
     return { cause: 'data', message: 'the volume is empty although etcd has run on it before' };
   }
   return null;
+}
+
+export function isVolumeBlank(pass: Pass, seat: DraftSeat): boolean {
+  const status = freshStatus(pass, seat);
+  return seat.data?.started === true && status?.phase === 'idle' && status.identity === null;
 }
 
 /** Declares a seat lost when `--unreachable-timeout`, `--volume-timeout` or `--launch-timeout` expires. */

@@ -7,7 +7,7 @@ import {
   needsDownload,
   QUICK_END_MS,
 } from '../members/failing-launches.ts';
-import { findLoss } from '../members/find-loss.ts';
+import { findLoss, isVolumeBlank } from '../members/find-loss.ts';
 import {
   dataProblemOf,
   isBeingRemoved,
@@ -18,6 +18,7 @@ import {
 import { amendData, compareLogs, raiseFloor } from '../members/seat-data.ts';
 import { hasTimedOut } from '../members/timeouts.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, viewOf } from '../pass.ts';
+import { hasQuorum } from '../quorum.ts';
 import { launchable } from '../versions/artifacts.ts';
 
 /**
@@ -160,7 +161,9 @@ function recordStatus(pass: Pass, seat: DraftSeat): void {
  */
 function mayBeAbandoned(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const { phase } = pass.record.epoch;
-  const isNeeded = phase === 'formed' && membership === null && seat.data?.started === true;
+  // A member list may be seconds older than an outage, and a disk that is not mounted yet shows at once.
+  const lacksQuorum = membership === null || (isVolumeBlank(pass, seat) && !hasQuorum(membership.set));
+  const isNeeded = phase === 'formed' && lacksQuorum && seat.data?.started === true;
   return phase !== 'adopting' && !isNeeded;
 }
 
