@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { openChannel } from '../../src/etcd/client.ts';
+import type { Seat } from '../../src/protocol/record/seat.ts';
 import { endpointAt } from '../member-access.ts';
 import { awaitStatus } from '../production/advice.ts';
 import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
@@ -59,13 +60,16 @@ test('members that are killed for memory get a larger --mem without a quorum, an
     trial,
     'Mount the disk. If the member does not recover, run `pod restart` with `--force`',
   );
-  for (const [at, volume] of volumes.entries()) {
-    rmSync(volume, { recursive: true });
-    renameSync(aside(at), volume);
-  }
-  await trial.command('pod', 'restart', unmounted[0].slot, '--force');
+
+  // A stopped supervisor cannot notice its disk first. The other disk stays away, so its member is replaced.
+  const [relaunched] = trial.record().seats.filter(({ id }) => id === unmounted[0].id) as [Seat];
+  trial.hosts.signalSupervisor('SIGSTOP', relaunched);
+  rmSync(volumes[0], { recursive: true });
+  renameSync(aside(0), volumes[0]);
+  await trial.command('pod', 'restart', relaunched.slot, '--force', '--no-wait');
+  trial.hosts.signalSupervisor('SIGCONT', relaunched);
+
   await clients.awaitWrites(10);
-  // The quorum may return before the third member has noticed its disk. That member is then replaced.
   const { epoch, seats } = (await trial.settled('three members')).record;
   expect(epoch.token).toBe(before.record.epoch.token);
   expect(seats.map(({ id }) => id)).toContain(unmounted[0].id);
