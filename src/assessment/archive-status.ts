@@ -192,13 +192,14 @@ export function surveyOf(place: PublishedArchive | PublishedCopy): Verdict {
       text: 'parts are missing, so the present state cannot be restored',
     };
   if (last?.damage.length)
-    return { standing: damageTone(place, 'archive-damaged'), text: 'parts are damaged or missing' };
+    return { standing: damageTone(place, 'archive-damaged'), text: 'parts were found damaged or missing' };
   if (last?.reachesPresent && last.isPartial)
     return {
       standing: 'good',
       text: 'nothing is missing since the last full backup; older segments are listed in turn',
     };
-  if (last?.reachesPresent) return { standing: 'good', text: 'no backup or segment is missing' };
+  if (last?.reachesPresent)
+    return { standing: 'good', text: 'nothing is missing since the oldest full backup' };
   return { standing: 'unknown', text: 'what can be restored is not known yet' };
 }
 

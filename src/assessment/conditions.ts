@@ -3,7 +3,7 @@ import { countOf } from '../base/quantities.ts';
 import type { PublishedArchive, PublishedCopy } from '../protocol/api/archive-view.ts';
 import { describePlace } from '../protocol/api/drill-report.ts';
 import type { PublishedPlan, PublishedView } from '../protocol/api/view.ts';
-import { LAG_MS_MAX, lastTestOf, PROOF_MS_MAX, surveyOf, timeOf } from './archive-status.ts';
+import { LAG_MS_MAX, lastTestOf, PROOF_MS_MAX, timeOf } from './archive-status.ts';
 import { COPY_LAG_MS_MAX } from './copy-status.ts';
 import type { NextStep } from './phrase.ts';
 import type { Finding, ProblemCode } from './problems.ts';
@@ -120,7 +120,7 @@ export function placeConditions(
     isMeasured &&
     place.state === 'following' &&
     place.lagMs < lagMsMax &&
-    surveyOf(place).standing === 'good';
+    place.lastSurvey?.reachesPresent === true;
   const isProven = (place: PublishedCopy): boolean =>
     isCurrent(place, COPY_LAG_MS_MAX) &&
     place.copiedRevision !== '0' &&

@@ -119,7 +119,7 @@ describe('backup status', () => {
         next full backup   2026-01-02T03:17:00Z
         last hash          revision 9007199254740990, 4m5s ago
         last test restore  4d22h ago: revision 9007199254740000 verified against checksums and 12 hashes from etcd
-        last listing       4m5s ago: no backup or segment is missing
+        last listing       4m5s ago: nothing is missing since the oldest full backup
       archive-gap: revisions 5 to 6 are not in it
       "
     `);

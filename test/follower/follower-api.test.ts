@@ -46,6 +46,14 @@ test.for<[string, Partial<FollowerView>, number, string[]]>([
     ['archive-away', 'archive-unproven'],
   ],
   ['no full backup', { archive: sampleArchive({ lastFull: null }) }, 503, ['archive-unproven']],
+  [
+    'an older loss',
+    {
+      archive: sampleArchive({ lastSurvey: { atMs: 0, problem: null, damage: ['x'], reachesPresent: true } }),
+    },
+    200,
+    ['archive-damaged'],
+  ],
   ['an open gap', gapUpTo('9007199254740950'), 503, ['archive-gap', 'gap-unchecked']],
   ['a closed gap', gapUpTo('7'), 200, ['gap-unchecked']],
   ['an end pin', { endPins: [END_PIN] }, 200, ['history-ended']],
