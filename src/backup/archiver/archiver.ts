@@ -89,6 +89,7 @@ export interface ArchiverOptions {
    */
   readonly spool: (() => Promise<SpoolStorage | null>) | null;
   readonly onMissing?: StoreRetryOptions['onMissing'];
+  readonly onLoss?: FullTakerOptions['onLoss'];
   /** The schedule for full backups. If `null`, they are taken only on request or when the archive requires one. */
   readonly fullSchedule: Schedule | null;
   /** Prunes old backups after each full backup. Errors are reported but not fatal. `null` disables pruning. */

@@ -1,4 +1,4 @@
-import { orAborted } from '../../base/deadline.ts';
+import { orAborted, withDeadline } from '../../base/deadline.ts';
 import { CodedError, describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import type { ArchiveWork } from '../../protocol/api/archive-view.ts';
@@ -7,7 +7,7 @@ import { laterOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Gap } from '../format/documents.ts';
 import type { Archive } from '../log/archive.ts';
-import { dropFull, type Full, revisionOf, scanFulls } from '../log/full.ts';
+import { dropFull, type Full, lossOfNewest, revisionOf, scanFulls } from '../log/full.ts';
 import { findHoles } from '../log/log-runs.ts';
 import { weightAfter } from '../log/log-weight.ts';
 import type { LogWriter } from '../log/log-writer.ts';
@@ -54,6 +54,8 @@ export interface FullTakerOptions extends FullSourceOptions {
   readonly tester: Pick<RestoreTester, 'add' | 'testOf'>;
   /** See `ArchiverOptions.restored`. */
   readonly onFirstFull?: ((full: Full) => void) | undefined;
+  /** Called if the backup before a new one is gone. Afterwards, it would look as if it had been pruned. */
+  readonly onLoss?: ((problem: string) => void) | undefined;
   /** Called after each full backup, with the signal that was passed to {@link FullTaker.run}. */
   readonly onTaken: (signal: AbortSignal) => void;
 }
@@ -69,6 +71,7 @@ export interface FullTakerStatus {
 
 /** The maximum time between checks of the backup schedule, so that a wall-clock jump is noticed quickly. */
 const CLOCK_CHECK_MS_MAX = 60_000;
+const LOSS_CHECK_MS_MAX = 10_000;
 
 /** An explicit backup request. If the backup fails, it is not retried. */
 interface PendingRequest extends FullRequest {
@@ -295,6 +298,7 @@ export class FullTaker {
     this.#isTaking = true;
     try {
       const full = await this.#take(reason, requests.length > 0, signal);
+      await this.#reportLoss(signal);
       // Keep a backup that fails its test restore. The fault may lie with the scheduler's disk or with this release.
       const failure = verify ? await this.#verify(full, signal) : null;
       const isVerified = verify && failure === null;
@@ -322,6 +326,17 @@ export class FullTaker {
       this.work = undefined;
       this.#isTaking = false;
     }
+  }
+
+  /** Never rejects, because the new backup is stored, and a survey reports a store that cannot be read. */
+  async #reportLoss(signal: AbortSignal): Promise<void> {
+    const { archive, clock, onLoss } = this.#options;
+    const previous = this.#lastFull;
+    if (previous === null || onLoss === undefined) return;
+
+    const check = (within: AbortSignal): Promise<string | null> => lossOfNewest(archive, previous, within);
+    const problem = await withDeadline(clock, LOSS_CHECK_MS_MAX, signal, check).catch(() => null);
+    if (problem !== null) onLoss(problem);
   }
 
   /** A routine backup goes to full speed as soon as somebody waits for one, or the archive needs one. */

@@ -53,15 +53,12 @@ function reachesPresent(window: ArchiveWindow, archive: Progress, epoch: number)
   return lastFull !== null && lastFull.name === archive.lastFull?.name ? false : null;
 }
 
-/** Names what was stored last, if it is gone. Pruning never removes that, and a gap does not explain it. */
+/** Says if the end of the log is gone. Pruning never removes that, and a gap does not explain it. */
 function lossIn(window: ArchiveWindow, archive: Progress, epoch: number): string | null {
   if ('problem' in window || reachesPresent(window, archive, epoch) !== false) return null;
 
   const found = window.survey.epochs.find(({ document }) => document.epoch === epoch);
-  const { lastFull, archivedRevision } = window.before;
-  if (lastFull !== null && found?.fulls.every(({ name }) => name !== lastFull.name) === true)
-    return `the full backup ${lastFull.name} was missing`;
-
+  const { archivedRevision } = window.before;
   const isShort = BigInt(found?.log?.lastRevision ?? 0) < BigInt(archivedRevision);
   return isShort ? `the log no longer reached revision ${archivedRevision}` : null;
 }

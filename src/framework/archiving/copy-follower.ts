@@ -3,7 +3,7 @@ import { RestoreTester, type RestoreTesterStatus } from '../../backup/archiver/r
 import { Copier } from '../../backup/copy/copier.ts';
 import { openCopy } from '../../backup/copy/open-copy.ts';
 import { type Archive, openArchive } from '../../backup/log/archive.ts';
-import type { Full } from '../../backup/log/full.ts';
+import { type Full, lossOfNewest } from '../../backup/log/full.ts';
 import { describeError } from '../../base/errors.ts';
 import { isInUse, type PublishedCopy } from '../../protocol/api/archive-view.ts';
 import type { PlaceKeeper, Role } from './place-keeper.ts';
@@ -29,6 +29,7 @@ const BUCKET_ROUNDS = { segments: 16, few: 30, allMs: 10 * 60_000 };
 const AFTER_CHANGE_MS = 10_000;
 const CATCH_UP_MS = 5 * 60_000;
 const DAMAGE_REPORTED_MAX = 20;
+const WAS_EMPTY = 'it was empty, and is being filled again. If it is a mount point, check that it is mounted';
 
 /** Copies what the archiver has stored. */
 export class CopyFollower {
@@ -113,11 +114,12 @@ export class CopyFollower {
     const { shared, place, watch } = this.#keeper;
     const target = await targetIn(shared, place, signal);
 
-    const hadBackups = this.progress().lastFull !== null;
-    if (hadBackups && (await archiveIn(target.store, signal)) === null)
-      watch.noteLoss(
-        'it was empty, and is being filled again. If it is a mount point, check that it is mounted',
-      );
+    const { lastFull } = this.progress();
+    if (lastFull !== null) {
+      const found = await archiveIn(target.store, signal);
+      const problem = found === null ? WAS_EMPTY : await lossOfNewest(found, lastFull, signal);
+      if (problem !== null) watch.noteLoss(problem);
+    }
 
     return await openCopy(from, target, signal);
   }

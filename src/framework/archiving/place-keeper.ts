@@ -158,7 +158,8 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
       restoredAt === undefined ? undefined : { firstRevision: restoredAt, onFirstFull: fulls.add };
     const from = { members, connect, createSnapshotFile, spare, pace, restored, headStart, admitFull };
     const to = { archive, epoch, generation, fullSchedule, testRestore, limits, ...this.upkeepOf(archive) };
-    this.archiver = startArchiver({ ...from, ...to, ...own, testsAtOnce, clock, ids, logger }, signal);
+    const rest = { onLoss: this.watch.noteLoss, testsAtOnce, clock, ids, logger };
+    this.archiver = startArchiver({ ...from, ...to, ...own, ...rest }, signal);
     return this.archiver;
   }
 

@@ -193,6 +193,9 @@ test('a place that holds another archive is refused, and an emptied one is fille
     ['archive-copy-damaged'],
     [expect.stringContaining('it was empty')],
   ]);
+
+  for (const key of second.objects.keys()) if (key.includes('/fulls/')) second.objects.delete(key);
+  await until(() => view().lastSurvey?.damage[0]?.includes('the full backup') === true);
 });
 
 describe('a recovery reads the copy if the archive', () => {

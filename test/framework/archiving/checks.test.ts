@@ -174,6 +174,20 @@ test('the loss of the only full backup is reported, although a new one is taken'
   });
 });
 
+test.for(['backupNow', 'restart'] as const)(
+  '%s does not hide that the full backups are gone',
+  async (step) => {
+    const world = await startWorld();
+    await world.backupNow();
+    expect(world.codes()).toEqual([]);
+
+    for (const key of world.fulls()) world.store.objects.delete(key);
+    await world[step]();
+    await world.clock.advance(3 * MINUTE_MS);
+    expect([world.codes(), world.view().lastSurvey?.reachesPresent]).toEqual([['archive-damaged'], true]);
+  },
+);
+
 test('a deleted full backup is taken again, but ever more rarely if each one is deleted', async () => {
   const { clock, store, codes, fulls } = await startWorld();
 
