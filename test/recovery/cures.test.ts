@@ -64,8 +64,9 @@ test('members that are killed for memory get a larger --mem without a quorum, an
   // A stopped supervisor cannot notice its disk first. The other disk stays away, so its member is replaced.
   const [relaunched] = trial.record().seats.filter(({ id }) => id === unmounted[0].id) as [Seat];
   trial.hosts.signalSupervisor('SIGSTOP', relaunched);
-  rmSync(trial.volumeOf(relaunched), { recursive: true });
-  renameSync(aside(0), trial.volumeOf(relaunched));
+  const volume = trial.volumeOf(relaunched);
+  rmSync(volume, { recursive: true });
+  renameSync(aside(0), volume);
   await trial.command('pod', 'restart', relaunched.slot, '--force', '--no-wait');
   trial.hosts.signalSupervisor('SIGCONT', relaunched);
 
