@@ -156,6 +156,7 @@ class RunningArchiver implements Archiver {
       catchUpMs: limits.testCatchUpMs,
       hasFull: () => this.#fulls.status().lastFull !== null,
       onFailure: (problem, gap) => this.#onFailedTest(problem, gap),
+      onNoFullLeft: () => this.#fulls.noteNoneLeft(),
       closed: shutdown.closed,
     });
     this.#fulls = new FullTaker({

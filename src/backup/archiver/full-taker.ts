@@ -1,4 +1,4 @@
-import { orAborted, withDeadline } from '../../base/deadline.ts';
+import { orAborted } from '../../base/deadline.ts';
 import { CodedError, describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import type { ArchiveWork } from '../../protocol/api/archive-view.ts';
@@ -7,13 +7,14 @@ import { laterOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Gap } from '../format/documents.ts';
 import type { Archive } from '../log/archive.ts';
-import { dropFull, type Full, lossOfNewest, revisionOf, scanFulls } from '../log/full.ts';
+import { dropFull, type Full, revisionOf, scanFulls } from '../log/full.ts';
 import { findHoles } from '../log/log-runs.ts';
 import { weightAfter } from '../log/log-weight.ts';
 import type { LogWriter } from '../log/log-writer.ts';
 import { remembering } from '../log/segment-bytes.ts';
 import type { RestoreOptions } from '../restore/restore-options.ts';
 import { forReading } from '../store/unreadable-parts.ts';
+import { lossOfNewest } from '../upkeep/lost-full.ts';
 import type { Pace, Rest } from '../upkeep/pace.ts';
 import {
   afterAuthChange,
@@ -54,7 +55,7 @@ export interface FullTakerOptions extends FullSourceOptions {
   readonly tester: Pick<RestoreTester, 'add' | 'testOf'>;
   /** See `ArchiverOptions.restored`. */
   readonly onFirstFull?: ((full: Full) => void) | undefined;
-  /** Called if the backup before a new one is gone. Afterwards, it would look as if it had been pruned. */
+  /** Called if the newest backup is gone. Once it has a successor, it looks as if it had been pruned. */
   readonly onLoss?: ((problem: string) => void) | undefined;
   /** Called after each full backup, with the signal that was passed to {@link FullTaker.run}. */
   readonly onTaken: (signal: AbortSignal) => void;
@@ -71,7 +72,6 @@ export interface FullTakerStatus {
 
 /** The maximum time between checks of the backup schedule, so that a wall-clock jump is noticed quickly. */
 const CLOCK_CHECK_MS_MAX = 60_000;
-const LOSS_CHECK_MS_MAX = 10_000;
 
 /** An explicit backup request. If the backup fails, it is not retried. */
 interface PendingRequest extends FullRequest {
@@ -85,6 +85,7 @@ export class FullTaker {
   readonly #source: FullSource;
   #isTaking = false;
   #lastFull: Full | null = null;
+  #hasDamagedFull = false;
   #needs: readonly Need[] = [];
   #requests: PendingRequest[] = [];
   #problem: string | null = null;
@@ -114,9 +115,10 @@ export class FullTaker {
   /** Loads the list of full backups. If the log does not lead from any of them to its end, schedules a new backup. */
   async load({ base, position: end }: LogWriter, signal: AbortSignal): Promise<void> {
     const [archive, epoch] = [forReading(this.#options.archive), remembering(this.#options.epoch)];
-    const { sound: fulls } = await scanFulls(archive, epoch, signal, 'recent');
+    const { sound: fulls, damaged } = await scanFulls(archive, epoch, signal, 'recent');
     const newest = fulls.at(-1);
     this.#lastFull = newest ?? null;
+    this.#hasDamagedFull = damaged.length > 0;
     const span = { after: fulls.map(revisionOf).reduce(laterOf, base), last: end.lastRevision };
     const holes = span.after < span.last ? await findHoles(archive, { epoch, end }, span, signal) : [];
     this.#logBytes = await weightAfter(archive, { epoch, end }, span.after, signal);
@@ -133,6 +135,12 @@ export class FullTaker {
   needFirst(): void {
     if (this.#options.onFirstFull === undefined) return;
     this.#need({ reason: 'the cluster was restored', verify: true, isMet: () => true });
+  }
+
+  /** The epoch has had a backup, and `load` found no sound one. A survey reports damage, for as long as it lasts. */
+  noteNoneLeft(): void {
+    const { epoch, onLoss } = this.#options;
+    if (!this.#hasDamagedFull) onLoss?.(`epoch ${epoch.document.epoch} had no full backup left`);
   }
 
   needAfterGap(gap: Gap): void {
@@ -328,15 +336,10 @@ export class FullTaker {
     }
   }
 
-  /** Never rejects, because the new backup is stored, and a survey reports a store that cannot be read. */
   async #reportLoss(signal: AbortSignal): Promise<void> {
     const { archive, clock, onLoss } = this.#options;
-    const previous = this.#lastFull;
-    if (previous === null || onLoss === undefined) return;
-
-    const check = (within: AbortSignal): Promise<string | null> => lossOfNewest(archive, previous, within);
-    const problem = await withDeadline(clock, LOSS_CHECK_MS_MAX, signal, check).catch(() => null);
-    if (problem !== null) onLoss(problem);
+    const problem = this.#lastFull && (await lossOfNewest(archive, this.#lastFull, clock, signal));
+    if (problem !== null) onLoss?.(problem);
   }
 
   /** A routine backup goes to full speed as soon as somebody waits for one, or the archive needs one. */

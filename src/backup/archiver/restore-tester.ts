@@ -31,7 +31,7 @@ export interface RestoreTesterOptions {
   /** Also called for an earlier scheduler's failure, if no tested full backup has followed it. */
   readonly onFailure: (problem: string, gap: Gap | null) => void;
   /** Called if tests have passed in this epoch, but it has no full backup any more. */
-  readonly onLoss?: ((problem: string) => void) | undefined;
+  readonly onNoFullLeft?: () => void;
   /** Cancels reading and writing the record. */
   readonly closed: AbortSignal;
 }
@@ -142,14 +142,14 @@ export class RestoreTester {
 
   /** A test that has passed needed a full backup. If the epoch has none now, it vouches for nothing. */
   async #forgetPassedTests(): Promise<void> {
-    const { epoch, logger, onLoss } = this.#options;
+    const { epoch, logger, onNoFullLeft } = this.#options;
     const failed = this.#record.tests.filter(({ problems }) => problems.length > 0);
     if (failed.length === this.#record.tests.length) return;
 
     logger.warn('the epoch has lost its full backups, so its earlier revisions cannot be restored', {
       epoch,
     });
-    onLoss?.(`epoch ${epoch} had no readable full backup left`);
+    onNoFullLeft?.();
     this.#record = { ...this.#record, tests: failed };
     await this.sync();
   }

@@ -165,16 +165,6 @@ export async function dropFull(archive: Archive, full: Full, signal: AbortSignal
   await archive.store.remove(fullDataKey(epoch, full.name), signal);
 }
 
-/** Says if a backup is gone that was the newest until now. Pruning never removes that one. */
-export async function lossOfNewest(
-  archive: Archive,
-  full: Full,
-  signal: AbortSignal,
-): Promise<string | null> {
-  const found = await archive.store.head(fullKey(full.document.epoch, full.name), signal);
-  return found === null ? `the full backup ${full.name} was missing` : null;
-}
-
 export async function markThinned(
   { store }: Archive,
   epoch: number,

@@ -3,7 +3,8 @@ import { RestoreTester, type RestoreTesterStatus } from '../../backup/archiver/r
 import { Copier } from '../../backup/copy/copier.ts';
 import { openCopy } from '../../backup/copy/open-copy.ts';
 import { type Archive, openArchive } from '../../backup/log/archive.ts';
-import { type Full, lossOfNewest } from '../../backup/log/full.ts';
+import type { Full } from '../../backup/log/full.ts';
+import { lossOfNewest } from '../../backup/upkeep/lost-full.ts';
 import { describeError } from '../../base/errors.ts';
 import { isInUse, type PublishedCopy } from '../../protocol/api/archive-view.ts';
 import type { PlaceKeeper, Role } from './place-keeper.ts';
@@ -117,7 +118,7 @@ export class CopyFollower {
     const { lastFull } = this.progress();
     if (lastFull !== null) {
       const found = await archiveIn(target.store, signal);
-      const problem = found === null ? WAS_EMPTY : await lossOfNewest(found, lastFull, signal);
+      const problem = found === null ? WAS_EMPTY : await lossOfNewest(found, lastFull, shared.clock, signal);
       if (problem !== null) watch.noteLoss(problem);
     }
 

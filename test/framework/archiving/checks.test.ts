@@ -188,6 +188,20 @@ test.for(['backupNow', 'restart'] as const)(
   },
 );
 
+test('a full backup that could not be read at a restart is not reported as lost', async () => {
+  const { clock, trouble, codes, fulls, restart } = await startWorld();
+  await clock.advance(11 * MINUTE_MS);
+
+  trouble.unreadable = fulls().find((key) => key.endsWith('full.json')) ?? '';
+  await restart();
+  await clock.advance(2 * MINUTE_MS);
+  expect(codes()).toEqual(['archive-damaged']);
+
+  trouble.unreadable = '';
+  await clock.advance(2 * MINUTE_MS);
+  expect(codes()).toEqual([]);
+});
+
 test('a deleted full backup is taken again, but ever more rarely if each one is deleted', async () => {
   const { clock, store, codes, fulls } = await startWorld();
 
