@@ -47,7 +47,8 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
     });
 
     test('orders free the space of old revisions and disarm the alarm', async () => {
-      const filling = Array.from({ length: 40 }, () => ['key', 1_000_000] as const);
+      // etcd learns its size at each commit, so it may accept far more than its quota. `put` ends at the first refusal.
+      const filling = Array.from({ length: 400 }, () => ['key', 1_000_000] as const);
       await expect(put(filling)).rejects.toMatchObject({ code: 'no-space' });
       const full = await member.statusWhere(
         'the alarm is reported',
