@@ -338,7 +338,10 @@ test('a growing segment is valid up to where a crash truncated it', async () => 
       store.objects.clear();
       for (const [other, content] of before) store.objects.set(other, content);
       store.objects.set(key, torn);
-      const durable = ends.findLast((end) => end.bytes <= cut)?.revision ?? 0n;
+      // The zeros complete a frame whose own last bytes happen to be zero.
+      const isWhole = (end: number): boolean =>
+        Buffer.compare(torn.subarray(0, end), bytes.subarray(0, end)) === 0;
+      const durable = ends.findLast((end) => isWhole(end.bytes))?.revision ?? 0n;
       const next = await sampleWriter(place, 2);
       expect(next.position.lastRevision).toBe(durable);
       await write(next, durable + 1n, durable + 2n);
