@@ -4,7 +4,7 @@ import type { Clock, Ids, Leadership, LeadershipTerm, Logger } from '../base/por
 import { isCode, isTransient, ZooKeeperError } from './errors.ts';
 import { childPath, type FrameworkNodes, sequenceOf } from './nodes.ts';
 import type { ZooKeeper, ZooKeeperSession } from './port.ts';
-import { createNode } from './tree.ts';
+import { createNode, removeIfEmpty } from './tree.ts';
 
 export interface ElectionOptions {
   readonly zooKeeper: ZooKeeper;
@@ -117,7 +117,7 @@ async function ownName(
     const path = childPath(nodes.election, name);
     const stat = await session.stat(path);
     if (stat?.owner === session.id && own === null) own = name;
-    else if (stat !== null) await removeIfExists(session, path);
+    else if (stat !== null) await removeIfEmpty(session, path);
   }
   return own;
 }
@@ -199,19 +199,16 @@ async function withdraw({ id, nodes, clock }: Candidate, session: ZooKeeperSessi
     try {
       const names = await namesInOrder(session, nodes.election);
       for (const name of names.filter((each) => each.startsWith(id))) {
-        await removeIfExists(session, childPath(nodes.election, name));
+        await removeIfEmpty(session, childPath(nodes.election, name));
       }
+
+      // Folders that only this login may use would lock out the cluster's own scheduler, if this one has refused it.
+      if (nodes.isProtected)
+        for (const folder of [nodes.election, nodes.base]) await removeIfEmpty(session, folder);
       return;
-    } catch {
+    } catch (error) {
+      if (isCode(error, 'no-auth')) return;
       await clock.sleep(RETRY_MS, session.ended);
     }
-  }
-}
-
-async function removeIfExists(session: ZooKeeperSession, path: string): Promise<void> {
-  try {
-    await session.remove(path, null);
-  } catch (error) {
-    if (!isCode(error, 'no-node')) throw error;
   }
 }

@@ -44,13 +44,15 @@ export async function ensureNode(session: ZooKeeperSession, path: string, owner:
 
 /** Removes the node and all its descendants. Safe to call repeatedly or concurrently. */
 export async function removeTree(session: ZooKeeperSession, path: string): Promise<void> {
-  for (const node of await nodesBelow(session, path)) {
-    try {
-      await session.remove(node, null);
-    } catch (error) {
-      // Skip the node if it is already gone, or if another client has just added a child.
-      if (!isCode(error, 'no-node', 'not-empty')) throw error;
-    }
+  for (const node of await nodesBelow(session, path)) await removeIfEmpty(session, node);
+}
+
+/** Does nothing if the node is already gone, or has a child, which another client may just have added. */
+export async function removeIfEmpty(session: ZooKeeperSession, path: string): Promise<void> {
+  try {
+    await session.remove(path, null);
+  } catch (error) {
+    if (!isCode(error, 'no-node', 'not-empty')) throw error;
   }
 }
 
@@ -60,11 +62,7 @@ export async function removeTree(session: ZooKeeperSession, path: string): Promi
  */
 export async function forgetFramework(session: ZooKeeperSession, nodes: FrameworkNodes): Promise<void> {
   for (const path of [nodes.endpoints, nodes.orderKey, nodes.election]) await removeTree(session, path);
-  try {
-    await session.remove(nodes.base, null);
-  } catch (error) {
-    if (!isCode(error, 'no-node', 'not-empty')) throw error;
-  }
+  await removeIfEmpty(session, nodes.base);
 }
 
 /**

@@ -8,7 +8,7 @@ import type { Seat } from '../../src/protocol/record/seat.ts';
 import { parseRecord } from '../../src/protocol/record/stored-record.ts';
 import { type ClosableHttpTransport, createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { createSystemIds } from '../../src/runtime/machine/ids.ts';
-import { openZooKeeperStateStore } from '../../src/runtime/state/zookeeper-state-store.ts';
+import { createZooKeeperStateStore } from '../../src/runtime/state/zookeeper-state-store.ts';
 import { type FrameworkNodes, frameworkNodes } from '../../src/zookeeper/nodes.ts';
 import type { ZooKeeper } from '../../src/zookeeper/port.ts';
 import { createCleanups } from '../cleanups.ts';
@@ -90,7 +90,7 @@ export async function startSeveral({ isOpen = false } = {}): Promise<SeveralSche
   const nodes = frameworkNodes('/etcd-mesos', 'etcd');
   const ids = createSystemIds();
   const shared = { zooKeeper: client, nodes, clock, ids, log: silentLogger };
-  const store = await openZooKeeperStateStore(shared);
+  const store = createZooKeeperStateStore(shared);
 
   const record = async (): Promise<ClusterRecord> => {
     const stored = await store.load();

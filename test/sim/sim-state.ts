@@ -2,7 +2,7 @@ import type { Clock, Ids, Leadership, Logger, StateStore, UninstallNote } from '
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import { parseRecord } from '../../src/protocol/record/stored-record.ts';
 import { decodeStateFile } from '../../src/runtime/state/state-header.ts';
-import { openZooKeeperStateStore } from '../../src/runtime/state/zookeeper-state-store.ts';
+import { createZooKeeperStateStore } from '../../src/runtime/state/zookeeper-state-store.ts';
 import { createElection } from '../../src/zookeeper/election.ts';
 import { frameworkNodes } from '../../src/zookeeper/nodes.ts';
 import { createMemoryNote } from './memory-note.ts';
@@ -124,7 +124,7 @@ export function createStateInZooKeeper(clock: Clock, network: Network): SimState
       follow();
       const shared = { zooKeeper: client.zooKeeper, nodes, clock: own, ids, log };
       return {
-        store: await openZooKeeperStateStore(shared),
+        store: createZooKeeperStateStore(shared),
         uninstallNote,
         leadership: createElection({ ...shared, url: `http://${host}:8080` }),
         freeze: client.freeze,

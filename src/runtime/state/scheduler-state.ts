@@ -1,4 +1,5 @@
 import { mkdtemp, rmdir } from 'node:fs/promises';
+import { hasCode } from '../../base/errors.ts';
 import type { Leadership, Logger, StateStore, UninstallNote } from '../../base/ports.ts';
 import { parseZooKeeperUrl, type ZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import type { OldNode } from '../../framework/adoption/old-cluster.ts';
@@ -24,7 +25,7 @@ import { createOrderKeyNode } from './order-key-node.ts';
 import type { PlacedOptions } from './sandbox.ts';
 import { readSecretNode } from './secret-node.ts';
 import { readZooKeeperCredentials } from './zookeeper-credentials.ts';
-import { openZooKeeperStateStore, uninstallNoteInZooKeeper } from './zookeeper-state-store.ts';
+import { createZooKeeperStateStore, uninstallNoteInZooKeeper } from './zookeeper-state-store.ts';
 
 /** Finds the Mesos masters, and stores the scheduler's persistent state in files or in ZooKeeper. */
 export interface SchedulerState {
@@ -121,8 +122,7 @@ export async function openStateToRead(options: SchedulerOptions, log: Logger): P
   const ensembles = createEnsembles(options.zkSessionTimeoutMs, credentials, log);
   const inZooKeeper = (address: string) => {
     const url = validZooKeeperUrl(address);
-    // Pass `false` for `isProtected`. Otherwise, opening the store would rewrite the nodes' ACLs.
-    const nodes = frameworkNodes(url.path, flattenFrameworkName(frameworkName), false);
+    const nodes = frameworkNodes(url.path, flattenFrameworkName(frameworkName));
     return { zooKeeper: ensembles.at(url), nodes, clock: createSystemClock(), ids: createSystemIds(), log };
   };
   return {
@@ -136,7 +136,7 @@ export async function openStateToRead(options: SchedulerOptions, log: Logger): P
     },
     recordBytes: async () => {
       if (zkState === null) return (await readRecordIn(stateDir))?.bytes ?? null;
-      const store = await openZooKeeperStateStore(inZooKeeper(zkState));
+      const store = createZooKeeperStateStore(inZooKeeper(zkState));
       return (await store.load())?.bytes ?? null;
     },
     proveWritable: async () => {
@@ -163,11 +163,21 @@ async function openStateInFiles(
   const store = await openFileStateStore(stateDir);
   if (store.warning !== null) log.warn('state directory', { warning: store.warning });
   const keyFile = orderKeyFile ?? orderKeyFileIn(stateDir);
-  // A full disk must not keep the scheduler from starting.
-  await noteOrderKeyFile(stateDir, keyFile).catch((error: unknown) => log.warn('state directory', { error }));
+  let noted: Promise<void> | undefined;
   const authorityKeys = authorityKeysIn({ ...keyFilesIn(stateDir, orderKeyFile), isInSandbox }, [], log);
   return {
-    store,
+    store: {
+      ...store,
+      save: async (bytes, expectedVersion) => {
+        // Only a scheduler that accepts the cluster saves (rule D4). A full disk must not keep it from that.
+        noted ??= noteOrderKeyFile(stateDir, keyFile).catch((error: unknown) =>
+          log.warn('state directory', { error }),
+        );
+        await noted;
+
+        return await store.save(bytes, expectedVersion);
+      },
+    },
     uninstallNote: store.uninstallNote,
     authorityKeys,
     election: null,
@@ -192,7 +202,7 @@ async function openStateInZooKeeper(
   const ids = createSystemIds();
   const clock = createSystemClock();
   const shared = { zooKeeper, nodes, clock, ids, log: log.child({ part: 'zookeeper' }) };
-  const store = await openZooKeeperStateStore(shared);
+  const store = createZooKeeperStateStore(shared);
   const keyNode = createOrderKeyNode({ ...shared, copyFile: orderKeyFileIn(stateDir), isInSandbox });
   const fromFile = orderKeyFile !== null;
   const sealingKey = fromFile ? async () => await openOrderKey(orderKeyFile, { mayCreate: false }) : null;
@@ -216,6 +226,12 @@ async function openStateInZooKeeper(
     endpointsNode: createEndpointsNode(shared),
     connected: async (signal) => {
       if (masterTimeoutMs > 0) await awaitSession(zooKeeper, masterTimeoutMs, signal);
+      if (signal.aborted) return;
+
+      // A standby would learn of a wrong login only from the election, which cannot say what to do about it.
+      await store.load().catch((error: unknown) => {
+        if (hasCode(error, 'unreadable')) throw error;
+      });
     },
     rememberOrderKey: async () => {
       if (!fromFile) await keyNode.remember();

@@ -33,6 +33,8 @@ export async function writeSecretNode(
     await createNode(session, node, nodes, { data });
   } catch (error) {
     if (!isCode(error, 'node-exists')) throw error;
+    // The node may be older than the credentials.
+    if (nodes.isProtected) await session.setAcl(node, nodes.acl);
     await session.set(node, data, null);
   }
 }

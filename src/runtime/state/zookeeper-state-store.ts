@@ -51,26 +51,21 @@ const LIFE_PREFIX = 'life-';
  * A record version combines the marker's name with the record node's ZooKeeper version. Each save checks both in one
  * transaction, so the save fails if the record was deleted and recreated in the meantime.
  *
- * If credentials are configured, this function also restricts access to any existing nodes that are unprotected.
- * Rejects with a {@link StateStoreError}.
+ * If credentials are configured, the first save restricts access to the nodes that are unprotected. A scheduler that
+ * refuses the cluster never saves, and so cannot lock out the cluster's own (rule D4).
  */
-export async function openZooKeeperStateStore(options: ZooKeeperStateStoreOptions): Promise<StateStore> {
-  const { nodes, log } = options;
-  if (nodes.isProtected) {
-    await inSession(options, isTransient, async (session) => {
-      const open = await restrictTree(session, nodes);
-      if (open.length > 0) {
-        log.warn('found unprotected zookeeper nodes and restricted their ACLs', {
-          count: open.length,
-          nodes: open.slice(0, 10),
-        });
-      }
-    });
-  }
+export function createZooKeeperStateStore(options: ZooKeeperStateStoreOptions): StateStore {
+  const { nodes } = options;
+  let mustRestrict = nodes.isProtected;
+
   return {
     load: () => inSession(options, isTransient, (session) => loadRecord(session, nodes.record)),
     save: async (bytes, expectedVersion) => {
       if (bytes.byteLength > RECORD_BYTES_MAX) throw tooLarge(bytes.byteLength);
+
+      if (mustRestrict) await restrictNodes(options);
+      mustRestrict = false;
+
       return await inSession(options, isSafeToRetry, async (session) =>
         expectedVersion === null
           ? await createRecord(session, options, bytes)
@@ -92,6 +87,16 @@ export async function openZooKeeperStateStore(options: ZooKeeperStateStoreOption
         await removeRecord(session, nodes.record);
       }),
   };
+}
+
+async function restrictNodes(options: ZooKeeperStateStoreOptions): Promise<void> {
+  const open = await inSession(options, isTransient, (session) => restrictTree(session, options.nodes));
+  if (open.length === 0) return;
+
+  options.log.warn('found unprotected zookeeper nodes and restricted their ACLs', {
+    count: open.length,
+    nodes: open.slice(0, 10),
+  });
 }
 
 /** Keeps the note in the node `<base>/uninstalled`. Every operation is safe to repeat. */

@@ -7,7 +7,7 @@ import { createSystemClock } from '../../../src/runtime/machine/clock.ts';
 import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
 import { openFileStateStore } from '../../../src/runtime/state/file-state-store.ts';
 import {
-  openZooKeeperStateStore,
+  createZooKeeperStateStore,
   uninstallNoteInZooKeeper,
 } from '../../../src/runtime/state/zookeeper-state-store.ts';
 import { frameworkNodes } from '../../../src/zookeeper/nodes.ts';
@@ -50,7 +50,7 @@ async function inZooKeeper(): Promise<State> {
   });
   const nodes = frameworkNodes('/some/place', 'etcd', true);
   const options = { zooKeeper, nodes, clock: createSystemClock(), ids: createSystemIds(), log: silentLogger };
-  const store = await openZooKeeperStateStore(options);
+  const store = createZooKeeperStateStore(options);
   const session = await zooKeeper.session();
   return {
     note: uninstallNoteInZooKeeper(options),

@@ -6,7 +6,8 @@ import type { Logger } from '../../../src/base/ports.ts';
 import { createSystemClock } from '../../../src/runtime/machine/clock.ts';
 import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
 import { createOrderKeyNode } from '../../../src/runtime/state/order-key-node.ts';
-import { openZooKeeperStateStore } from '../../../src/runtime/state/zookeeper-state-store.ts';
+import { writeSecretNode } from '../../../src/runtime/state/secret-node.ts';
+import { createZooKeeperStateStore } from '../../../src/runtime/state/zookeeper-state-store.ts';
 import { createElection } from '../../../src/zookeeper/election.ts';
 import { type FrameworkNodes, frameworkNodes } from '../../../src/zookeeper/nodes.ts';
 import type { DigestCredentials, ZooKeeper } from '../../../src/zookeeper/port.ts';
@@ -48,8 +49,8 @@ describe.skipIf(lacksZooKeeper())('the state of a framework in a real ZooKeeper'
     open.push(zooKeeper);
     return zooKeeper;
   };
-  const storeWith = async (credentials: DigestCredentials | null, log: Logger = silentLogger) =>
-    await openZooKeeperStateStore({
+  const storeWith = (credentials: DigestCredentials | null, log: Logger = silentLogger) =>
+    createZooKeeperStateStore({
       zooKeeper: connect(credentials),
       nodes: nodesFor(credentials),
       clock: createSystemClock(),
@@ -68,6 +69,15 @@ describe.skipIf(lacksZooKeeper())('the state of a framework in a real ZooKeeper'
     await keys.store();
     return await keys.open(true);
   };
+  const leadWith = async (credentials: DigestCredentials | null) =>
+    await createElection({
+      zooKeeper: connect(credentials),
+      nodes: nodesFor(credentials),
+      clock,
+      ids: createSystemIds(),
+      log: silentLogger,
+      url: 'http://a',
+    }).lead(new AbortController().signal);
   const warnings = () => {
     const lines: { event: string; fields: unknown }[] = [];
     const log = {
@@ -84,19 +94,11 @@ describe.skipIf(lacksZooKeeper())('the state of a framework in a real ZooKeeper'
   };
 
   it('can only be accessed with its credentials', async () => {
-    const store = await storeWith(OURS);
+    const store = storeWith(OURS);
     const version = await store.save(bytes('record'), null);
     await store.append('audit', 'entry');
     await keyWith(OURS);
-    const election = createElection({
-      zooKeeper: connect(OURS),
-      nodes: nodesFor(OURS),
-      clock,
-      ids: createSystemIds(),
-      log: silentLogger,
-      url: 'http://a',
-    });
-    await election.lead(new AbortController().signal);
+    await leadWith(OURS);
     const all = await nodesOf(connect(OURS));
     expect(all).toHaveLength(9);
     for (const others of [null, THEIRS]) {
@@ -106,29 +108,53 @@ describe.skipIf(lacksZooKeeper())('the state of a framework in a real ZooKeeper'
         await expect(session.set(node, bytes('x'), null)).rejects.toMatchObject({ code: 'no-auth' });
       }
     }
-    const outside = await storeWith(null);
+    const outside = storeWith(null);
     const refusal = { code: 'unreadable', hint: expect.stringContaining('--zk-auth-file') as string };
     await expect(outside.load()).rejects.toMatchObject(refusal);
     await expect(outside.save(bytes('x'), null)).rejects.toMatchObject(refusal);
     await expect(outside.save(bytes('x'), version)).rejects.toMatchObject(refusal);
     await expect(outside.clear()).rejects.toMatchObject(refusal);
-    await expect(storeWith(THEIRS)).rejects.toMatchObject(refusal);
+    await expect(storeWith(THEIRS).load()).rejects.toMatchObject(refusal);
     await expect(keyWith(THEIRS)).rejects.toMatchObject({ code: 'state-unusable' });
     expect((await store.load())?.version).toBe(version);
   });
 
   it('is protected when credentials are added later, with a warning', async () => {
-    const before = await storeWith(null);
+    const before = storeWith(null);
     const version = await before.save(bytes('record'), null);
     await before.append('plans', 'entry');
     const { lines, log } = warnings();
-    const store = await storeWith(OURS, log);
+    const store = storeWith(OURS, log);
+    const next = await store.save(bytes('taken over'), version);
     expect(lines).toMatchObject([{ event: expect.stringContaining('restricted'), fields: { count: 6 } }]);
-    expect((await store.load())?.version).toBe(version);
     expect(await store.read('plans')).toEqual(['entry']);
     await expect(before.load()).rejects.toMatchObject({ code: 'unreadable' });
-    await storeWith(OURS, log);
+    await storeWith(OURS, log).save(bytes('again'), next);
     expect(lines).toHaveLength(1);
+  });
+
+  it.for([true, false])(
+    'is not locked by a scheduler with credentials that only reads it, and resigns (a record exists: %s)',
+    async (hasRecord) => {
+      const own = storeWith(null);
+      const version = hasRecord ? await own.save(bytes('record'), null) : null;
+
+      const term = await leadWith(THEIRS);
+      await storeWith(THEIRS).load();
+      await term.resign();
+
+      await leadWith(null);
+      await own.save(bytes('next'), version);
+      expect(await nodesOf(connect(null))).toHaveLength(5);
+    },
+  );
+
+  it('protects a key before it writes it into a node that anyone could read', async () => {
+    await keyWith(null);
+    await writeSecretNode({ zooKeeper: connect(OURS), nodes: nodesFor(OURS) }, nodes.orderKey, 'secret');
+
+    const stranger = await connect(null).session();
+    await expect(stranger.get(nodes.orderKey)).rejects.toMatchObject({ code: 'no-auth' });
   });
 
   it('warns if the order key is not protected by credentials, and rejects a damaged key', async () => {
@@ -143,7 +169,7 @@ describe.skipIf(lacksZooKeeper())('the state of a framework in a real ZooKeeper'
   });
 
   it('is reported as damaged if a byte has changed', async () => {
-    const store = await storeWith(null);
+    const store = storeWith(null);
     const version = await store.save(bytes('{"a":1}'), null);
     const session = await connect(null).session();
     const { data } = await session.get(nodes.record);
@@ -155,7 +181,7 @@ describe.skipIf(lacksZooKeeper())('the state of a framework in a real ZooKeeper'
   });
 
   it('rejects the version of a deleted record after a new one was stored', async () => {
-    const [old, other] = [await storeWith(null), await storeWith(null)];
+    const [old, other] = [storeWith(null), storeWith(null)];
     const version = await old.save(bytes('old'), null);
     await other.clear();
     await other.save(bytes('new'), null);
@@ -164,7 +190,7 @@ describe.skipIf(lacksZooKeeper())('the state of a framework in a real ZooKeeper'
   });
 
   it('is deleted completely', async () => {
-    const store = await storeWith(OURS);
+    const store = storeWith(OURS);
     await store.save(bytes('record'), null);
     await store.append('audit', 'entry');
     await keyWith(OURS);
@@ -176,7 +202,7 @@ describe.skipIf(lacksZooKeeper())('the state of a framework in a real ZooKeeper'
   });
 
   it('keeps every acknowledged save when the servers restart', async () => {
-    const store = await storeWith(null);
+    const store = storeWith(null);
     let version: string | null = null;
     const saves = 60;
     const restarts = (async () => {

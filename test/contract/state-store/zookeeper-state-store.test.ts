@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe } from 'vitest';
 import { createSystemClock } from '../../../src/runtime/machine/clock.ts';
 import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
-import { openZooKeeperStateStore } from '../../../src/runtime/state/zookeeper-state-store.ts';
+import { createZooKeeperStateStore } from '../../../src/runtime/state/zookeeper-state-store.ts';
 import { frameworkNodes } from '../../../src/zookeeper/nodes.ts';
 import type { DigestCredentials, ZooKeeper } from '../../../src/zookeeper/port.ts';
 import { lacksZooKeeper } from '../../needs.ts';
@@ -22,10 +22,10 @@ describe.skipIf(lacksZooKeeper())('a real ZooKeeper', () => {
   });
   afterAll(async () => await server.dispose());
 
-  const open = async (credentials: DigestCredentials | null, at: number) => {
+  const open = (credentials: DigestCredentials | null, at: number) => {
     const zooKeeper = connectTo([server.port], { credentials });
     sessions.push(zooKeeper);
-    return await openZooKeeperStateStore({
+    return createZooKeeperStateStore({
       zooKeeper,
       nodes: frameworkNodes('/some/place', `team__etcd-${at}`, credentials !== null),
       clock: createSystemClock(),
@@ -33,10 +33,13 @@ describe.skipIf(lacksZooKeeper())('a real ZooKeeper', () => {
       log: silentLogger,
     });
   };
-  const setUpWith = (credentials: DigestCredentials | null) => async () => {
+  const setUpWith = (credentials: DigestCredentials | null) => () => {
     count += 1;
     const at = count;
-    return { store: await open(credentials, at), reopen: async () => await open(credentials, at) };
+    return Promise.resolve({
+      store: open(credentials, at),
+      reopen: () => Promise.resolve(open(credentials, at)),
+    });
   };
   stateStoreContract('in ZooKeeper', setUpWith(null));
   stateStoreContract('in ZooKeeper, with credentials', setUpWith({ user: 'etcd', password: 'secret' }));
