@@ -7,12 +7,13 @@ import { COMMANDS, DCOS_COMMANDS } from '../../src/cli/commands.ts';
 import { noteCircumstances } from '../../src/cli/common/advised-options.ts';
 import { acceptDirectory, applyDirectory } from '../../src/cli/common/directory-defaults.ts';
 import { DIRECTORY_USES, pathOf } from '../../src/cli/common/directory-uses.ts';
+import { runCli } from './run-cli.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'directory-uses-'));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 beforeEach(() => {
   for (const name of Object.keys(process.env))
-    if (name.startsWith('ETCD_MESOS_')) vi.stubEnv(name, undefined);
+    if (name.startsWith('ETCD_MESOS_') || name === 'INVOCATION_ID') vi.stubEnv(name, undefined);
 });
 afterEach(() => {
   vi.unstubAllEnvs();
@@ -178,13 +179,15 @@ describe('with --config', () => {
 });
 
 describe('the environment', () => {
+  writeFileSync(CONNECTION.tokenFile, 'admin-token\n');
+  const REFUSAL = /^error: --config .* may be another cluster than this, so nothing was changed/;
+
   test.for([
-    ['uninstall', 'SCHEDULER', 'http://127.0.0.1:5'],
-    ['scale', 'TOKEN_FILE', '/other/token'],
-    ['backup prune', 'ARCHIVE', '/other/archive'],
-    ['proxy', 'FRAMEWORK_NAME', 'theirs'],
-    ['proxy', 'SCHEDULER', 'http://127.0.0.1:5'],
-    ...AS_SCHEDULER.map((line) => [line, 'FRAMEWORK_NAME', 'theirs'] as const),
+    ['status', 'SCHEDULER', 'http://127.0.0.1:5'],
+    ['pod list', 'TOKEN_FILE', '/other/token'],
+    ['backup list', 'ARCHIVE', '/other/archive'],
+    ['proxy status', 'FRAMEWORK_NAME', 'theirs'],
+    ...AS_SCHEDULER.slice(1).map((line) => [line, 'FRAMEWORK_NAME', 'theirs'] as const),
   ] as const)('is named when %s prefers its %s to a typed --config', async ([line, name, value]) => {
     vi.stubEnv(`ETCD_MESOS_${name}`, value);
     expect((await parsed(line)).said).toMatch(
@@ -192,6 +195,63 @@ describe('the environment', () => {
     );
     vi.stubEnv('ETCD_MESOS_CONFIG', directory);
     expect((await parsed(line, null)).said).toBe('');
+  });
+
+  test.for([
+    ['uninstall', 'SCHEDULER', 'http://127.0.0.1:5'],
+    ['restore --into-cluster', 'SCHEDULER', 'http://127.0.0.1:5'],
+    ['tls issue', 'SCHEDULER', 'http://127.0.0.1:5'],
+    ['scale', 'TOKEN_FILE', '/other/token'],
+    ['recover', 'API_TOKEN', 'other-token'],
+    ['backup prune', 'ARCHIVE', '/other/archive'],
+    ['backup undo --to=1', 'ARCHIVE', '/other/archive'],
+    ['restore', 'ARCHIVE', '/other/archive'],
+    ['proxy', 'FRAMEWORK_NAME', 'theirs'],
+    ['scheduler', 'FRAMEWORK_NAME', 'theirs'],
+    ['scheduler', 'MASTER', '127.0.0.1:9'],
+  ] as const)('stops %s if its %s contradicts a typed --config', async ([line, name, value]) => {
+    vi.stubEnv(`ETCD_MESOS_${name}`, value);
+    await expect(parsed(line)).rejects.toThrow(REFUSAL);
+  });
+
+  test('stops a follower that it would send to another etcd or archive', async () => {
+    const config = mkdtempSync(join(root, 'follower-'));
+    writeFileSync(
+      join(config, 'follower.json'),
+      JSON.stringify({ endpoints: 'http://127.0.0.1:4', archive }),
+    );
+
+    for (const variable of [{ ETCD_MESOS_ENDPOINTS: 'http://127.0.0.1:6' }, { ETCD_MESOS_ARCHIVE: root }]) {
+      const { code, stderr } = await runCli(['backup', 'follow', '--config', config], variable);
+      expect([code, stderr]).toEqual([2, expect.stringMatching(REFUSAL)]);
+    }
+  });
+
+  test('stops a proxy with another source than its file’s, but supplies one that the file lacks', async () => {
+    vi.stubEnv('ETCD_MESOS_SCHEDULER', 'http://127.0.0.1:5');
+    await expect(parsed('proxy', directoryWith({}, { master: '127.0.0.1:1' }))).rejects.toThrow(REFUSAL);
+    expect((await parsed('proxy')).said).toBe('');
+  });
+
+  test('of a systemd unit overrides the directory of its service, and of no other command', async () => {
+    vi.stubEnv('INVOCATION_ID', 'id');
+    vi.stubEnv('ETCD_MESOS_FRAMEWORK_NAME', 'theirs');
+    vi.stubEnv('ETCD_MESOS_SCHEDULER', 'http://127.0.0.1:5');
+
+    for (const line of ['scheduler', 'proxy'])
+      expect((await parsed(line)).said).toContain('overrides --config');
+    await expect(parsed('uninstall')).rejects.toThrow(REFUSAL);
+  });
+
+  test('stops nothing if it names the directory’s own token or location, or if the option is typed', async () => {
+    const copy = join(root, 'copied.token');
+    writeFileSync(copy, 'admin-token');
+    vi.stubEnv('ETCD_MESOS_TOKEN_FILE', copy);
+    vi.stubEnv('ETCD_MESOS_ARCHIVE', 's3://bucket/etcd/');
+    vi.stubEnv('ETCD_MESOS_SCHEDULER', 'http://127.0.0.1:5');
+
+    for (const line of ['uninstall --scheduler=http://127.0.0.1:5', 'backup prune'])
+      expect((await parsed(line)).said).toBe('');
   });
 
   test('is not named if it agrees, or if the command ignores it', async () => {
@@ -213,7 +273,8 @@ describe('the environment', () => {
 
   test('does not lead root’s password to another scheduler’s cluster', async () => {
     vi.stubEnv('ETCD_MESOS_SCHEDULER', 'http://127.0.0.1:5');
-    expect((await parsed('backup undo --to=1')).taken).not.toHaveProperty('etcdPasswordFile');
+    vi.stubEnv('ETCD_MESOS_CONFIG', directory);
+    expect((await parsed('backup undo --to=1', null)).taken).not.toHaveProperty('etcdPasswordFile');
   });
 
   test.for(['backup copy /a /b', 'proxy status'])(

@@ -7,6 +7,7 @@ import {
 import type { FollowerTerminal } from '../../runtime/follower/follower-terminal.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
 import { configOption } from '../common/directory-defaults.ts';
+import { admitOverrides } from '../common/overrides.ts';
 import { addFollowerExample } from '../help/follower-examples.ts';
 import { createOptions, describeVariables } from '../help/table-options.ts';
 
@@ -35,11 +36,21 @@ async function run(command: Command): Promise<void> {
   );
   // During a move, ETCD_MESOS_CONFIG names the new cluster's directory.
   const { config = '' } = command.opts<{ config?: string }>();
-  const isOwn =
-    command.getOptionValueSource('config') === 'cli' || (config !== '' && isFollowerDirectory(config));
+  const isTyped = command.getOptionValueSource('config') === 'cli';
+  const isOwn = isTyped || (config !== '' && isFollowerDirectory(config));
   const given = { argv: listTypedFlags(command), environment: process.env };
   const directory = isOwn ? config : undefined;
   const resolved = await readFollowOptions(directory, given);
+  if (isTyped) {
+    const { overriddenFollowOptions } = await import('../../install/setup/command-defaults.ts');
+    const flags = await overriddenFollowOptions(config, resolved.options, given.argv);
+    admitOverrides(
+      command,
+      flags.map((flag) => `${flag} from the environment`),
+      config,
+    );
+  }
+
   const terminal = await openTerminal(resolved.options, directory, stop.signal);
 
   const { runFollower } = await import('../../runtime/follower/follower-role.ts');

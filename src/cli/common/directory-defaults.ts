@@ -1,13 +1,13 @@
 import { statSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { describeError } from '../../base/errors.ts';
-import { hideCredentials } from '../../base/hide-credentials.ts';
 import { OPTION_HEADINGS } from '../../protocol/options/option-headings.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { noteCircumstances } from './advised-options.ts';
 import { dcosMode } from './dcos-mode.ts';
-import { type DirectoryPart, partsForFollower, pathOf, useOf } from './directory-uses.ts';
+import { type DirectoryPart, optionOf, partsForFollower, pathOf, useOf } from './directory-uses.ts';
 import { printNote } from './output.ts';
+import { admitOverrides, overridesIn, tokenOverrides } from './overrides.ts';
 import { parseProxyValues } from './proxy-values.ts';
 
 /* With a cluster's directory, a command takes from there what neither a flag nor a variable has set. */
@@ -23,9 +23,6 @@ function isDirectory(name: unknown): name is string {
     return false;
   }
 }
-
-const optionOf = (command: Command, name: string): Option | undefined =>
-  command.options.find((option) => option.attributeName() === name);
 
 const loadDefaults = () => import('../../install/setup/command-defaults.ts');
 
@@ -47,7 +44,7 @@ const RUN_WITHOUT_DIRECTORY = ['backup copy', 'proxy status'];
 
 export async function applyDirectory(running: Command): Promise<void> {
   const use = useOf(running);
-  if (use === 'as-scheduler') return await noteOverriddenOptions(running);
+  if (use === 'as-scheduler') return await admitSchedulerOverrides(running);
   if (typeof use === 'string') return;
   // Commander gives an option to the outermost command that has it.
   const command = running.parent !== null && optionOf(running.parent, 'config') ? running.parent : running;
@@ -60,28 +57,34 @@ export async function applyDirectory(running: Command): Promise<void> {
   const { isFollowerDirectory } = await import('../../runtime/follower/follower-config.ts');
   const isFollower = isFollowerDirectory(config);
   noteCircumstances({ isFollower });
+  const overrides: string[] = [];
   try {
     for (const part of isFollower ? partsForFollower(command, parts) : parts)
-      await TAKERS[part](command, config);
+      overrides.push(...(await TAKERS[part](command, config)));
   } catch (error) {
     if (isTyped(command) || !RUN_WITHOUT_DIRECTORY.includes(pathOf(running))) throw error;
     printNote(`ETCD_MESOS_CONFIG is ignored: ${describeError(error)}`);
   }
+
+  if (isTyped(command)) admitOverrides(running, overrides, config);
 }
 
-const TAKERS: Readonly<Record<DirectoryPart, (command: Command, directory: string) => Promise<void>>> = {
+/** Resolves with the settings of the environment that name another cluster than the directory. */
+type Taker = (command: Command, directory: string) => Promise<readonly string[]>;
+
+const TAKERS: Readonly<Record<DirectoryPart, Taker>> = {
   connection: takeConnection,
   archive: takeArchive,
   'drill-archive': takeDrillArchive,
   'two-locations': takeTwoLocations,
   follower: takeFollower,
   'etcd-access': takeEtcdAccess,
-  'no-scheduler': (command) => Promise.resolve(offer(command, { scheduler: false })),
+  'no-scheduler': takeNoScheduler,
   proxy: takeProxy,
   options: takeOptions,
 };
 
-async function takeConnection(command: Command, directory: string): Promise<void> {
+async function takeConnection(command: Command, directory: string): Promise<readonly string[]> {
   const { connectionDefaults } = await loadDefaults();
   const service = await dcosMode()?.service();
   const isFoundHere = service === undefined && isOpen(command, 'scheduler');
@@ -96,45 +99,65 @@ async function takeConnection(command: Command, directory: string): Promise<void
       ? command.getOptionValue('scheduler') === scheduler
       : unrooted(service.name) === unrooted(frameworkName);
   if (isOwn) offer(command, { etcdPasswordFile });
-  else if (service !== undefined && isTyped(command)) noteOverride(`the service ${service.name}`, directory);
-  offerToken(command, tokenFile, directory);
+
+  const ofToken = await takeToken(command, tokenFile);
+  if (service === undefined) return [...overridesIn(command, { scheduler }), ...ofToken];
+  return isOwn ? ofToken : [`the service ${service.name}`, ...ofToken];
 }
 
-function offerToken(command: Command, tokenFile: unknown, directory: string): void {
-  if (!process.env['ETCD_MESOS_API_TOKEN'] || !isOpen(command, 'tokenFile')) offer(command, { tokenFile });
-  else if (isTyped(command)) noteOverride('the token in ETCD_MESOS_API_TOKEN', directory);
+async function takeToken(command: Command, tokenFile: unknown): Promise<readonly string[]> {
+  if (!process.env['ETCD_MESOS_API_TOKEN']) offer(command, { tokenFile });
+
+  return typeof tokenFile === 'string' ? await tokenOverrides(command, tokenFile) : [];
 }
 
 const unrooted = (service: string): string => service.replace(/^\//, '');
 
-async function takeArchive(command: Command, directory: string): Promise<void> {
-  offer(command, await (await loadDefaults()).archiveDefaults(directory, command.opts()));
-  if (command.getOptionValue('archive') !== undefined) return;
+async function takeArchive(command: Command, directory: string): Promise<readonly string[]> {
+  const overrides = await offerArchive(command, directory);
+  if (command.getOptionValue('archive') !== undefined) return overrides;
+
   const { SetupError } = await import('../../install/setup/setup.ts');
   throw new SetupError('directory-incomplete', `the options in ${directory} name no archive`);
 }
 
-async function takeDrillArchive(command: Command, directory: string): Promise<void> {
+async function takeDrillArchive(command: Command, directory: string): Promise<readonly string[]> {
   if (command.getOptionValueSource('archive') === 'env' && command.getOptionValue('scheduler') !== false)
     command.setOptionValueWithSource('archive', undefined, 'default');
-  offer(command, await (await loadDefaults()).archiveDefaults(directory, command.opts()));
+
+  return await offerArchive(command, directory);
 }
 
-async function takeTwoLocations(command: Command, directory: string): Promise<void> {
+async function offerArchive(command: Command, directory: string): Promise<readonly string[]> {
+  const { archiveDefaults, isOwnLocation } = await loadDefaults();
+  const values = await archiveDefaults(directory, command.opts());
+  offer(command, values);
+
+  const overrides = overridesIn(command, { archive: values['archive'] });
+  return overrides.length > 0 && (await isOwnLocation(directory, command.opts())) ? [] : overrides;
+}
+
+async function takeTwoLocations(command: Command, directory: string): Promise<readonly string[]> {
   const [from = '', to = '']: readonly string[] = command.processedArgs;
   offer(command, await (await loadDefaults()).copyDefaults(directory, { from, to }, command.opts()));
+  return [];
 }
 
-async function takeFollower(command: Command, directory: string): Promise<void> {
+async function takeFollower(command: Command, directory: string): Promise<readonly string[]> {
   const { scheduler, tokenFile } = await (await loadDefaults()).followerDefaults(directory);
   offer(command, { scheduler });
 
   const isOwn = command.getOptionValue('scheduler') === scheduler;
   noteCircumstances({ isFollower: isOwn });
-  if (isOwn) offerToken(command, tokenFile, directory);
+  return isOwn ? await takeToken(command, tokenFile) : overridesIn(command, { scheduler });
 }
 
-async function takeEtcdAccess(command: Command, directory: string): Promise<void> {
+function takeNoScheduler(command: Command): Promise<readonly string[]> {
+  offer(command, { scheduler: false });
+  return Promise.resolve([]);
+}
+
+async function takeEtcdAccess(command: Command, directory: string): Promise<readonly string[]> {
   const { endpoints, cert, etcdUser } = command.opts<{
     endpoints: string[];
     cert?: string;
@@ -144,29 +167,46 @@ async function takeEtcdAccess(command: Command, directory: string): Promise<void
 
   // Another certificate or user would not fit the follower's key or password.
   offer(command, (cert ?? etcdUser) === undefined ? values : { cacert: values['cacert'] });
+  return [];
 }
 
-async function takeProxy(command: Command, directory: string): Promise<void> {
+async function takeProxy(command: Command, directory: string): Promise<readonly string[]> {
   const values = await (await loadDefaults()).proxyDefaults(directory);
   const isUsed = (name: string): boolean => isOpen(command, name);
-  const parsed = parseProxyValues(command, { options: command.options, values, source: directory, isUsed });
-  // These lead to a cluster also if the file does not have them.
-  offer(command, { frameworkName: null, master: null, scheduler: null, discoverySrv: null, ...parsed });
+  offer(command, parseProxyValues(command, { options: command.options, values, source: directory, isUsed }));
+
+  // Each source leads to a cluster. So if the file has one, it has also chosen to do without the others.
+  const { master, scheduler, 'discovery-srv': discoverySrv } = values;
+  const absent = (master ?? scheduler ?? discoverySrv) === undefined ? null : '';
+  return overridesIn(command, {
+    frameworkName: values['framework-name'],
+    master: master ?? absent,
+    scheduler: scheduler ?? absent,
+    discoverySrv: discoverySrv ?? absent,
+    proxyTokenFile: values['proxy-token-file'],
+  });
 }
 
-async function takeOptions(command: Command, config: string): Promise<void> {
+async function takeOptions(command: Command, config: string): Promise<readonly string[]> {
   if (isTyped(command)) command.args.push(`--config=${config}`);
-  await noteOverriddenOptions(command);
+  await admitSchedulerOverrides(command);
+  return [];
 }
 
-async function noteOverriddenOptions({ args: argv }: Command): Promise<void> {
+async function admitSchedulerOverrides(command: Command): Promise<void> {
   const { configFileOf } = await import('../../protocol/options/option-sources.ts');
+  const argv = command.args;
   const directory = configFileOf({ argv, environment: {} });
   if (!isDirectory(directory)) return;
+
   const { overriddenOptions } = await loadDefaults();
   // The command reads the same options next, and reports what is wrong with them.
   const flags = await overriddenOptions({ argv, environment: process.env }).catch(() => []);
-  for (const flag of flags) noteOverride(`${flag} from the environment`, directory);
+  admitOverrides(
+    command,
+    flags.map((flag) => `${flag} from the environment`),
+    directory,
+  );
 }
 
 const isTyped = (command: Command): boolean => command.getOptionValueSource('config') === 'cli';
@@ -174,30 +214,10 @@ const isTyped = (command: Command): boolean => command.getOptionValueSource('con
 const isOpen = (command: Command, name: string): boolean =>
   (command.getOptionValueSource(name) ?? 'default') === 'default';
 
-/** The options that say which cluster a command acts on. None has a secret as its value. */
-const NAMING = [
-  'scheduler',
-  'tokenFile',
-  'archive',
-  'frameworkName',
-  'master',
-  'discoverySrv',
-  'proxyTokenFile',
-];
-
-/** Sets the options that are open. Says so if the environment keeps a typed `--config` from naming the cluster. */
+/** Sets the options that are open. */
 function offer(command: Command, values: object): void {
   for (const [name, value] of Object.entries(values)) {
-    const option = optionOf(command, name);
-    if (option === undefined) continue;
-    if (value != null && isOpen(command, name)) command.setOptionValueWithSource(name, value, 'config');
-    const used = String(command.getOptionValue(name));
-    const isOverridden = command.getOptionValueSource(name) === 'env' && used !== String(value);
-    if (isOverridden && isTyped(command) && NAMING.includes(name))
-      noteOverride(`${option.long} ${used} from ${option.envVar}`, command.getOptionValue('config'));
+    const isWanted = optionOf(command, name) !== undefined && isOpen(command, name);
+    if (value != null && isWanted) command.setOptionValueWithSource(name, value, 'config');
   }
-}
-
-function noteOverride(used: string, directory: string): void {
-  printNote(`using ${hideCredentials(used)}, which overrides --config ${directory}`);
 }

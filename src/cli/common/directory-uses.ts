@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import type { Command, Option } from 'commander';
 
 /** What a command takes from a cluster's directory. None of these is a confirmation (rule H3). */
 export type DirectoryPart =
@@ -99,6 +99,10 @@ export function partsForFollower(
 /** Returns the words after `etcd-mesos`, such as `backup list`. */
 export function pathOf(command: Command): string {
   return command.parent === null ? '' : `${pathOf(command.parent)} ${command.name()}`.trim();
+}
+
+export function optionOf(command: Command, name: string): Option | undefined {
+  return command.options.find((option) => option.attributeName() === name);
 }
 
 export function useOf(command: Command): DirectoryUse {

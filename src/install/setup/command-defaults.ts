@@ -15,11 +15,13 @@ import {
   valuesOf,
 } from '../../protocol/options/directory-options.ts';
 import { endpointUrls } from '../../protocol/options/etcd-access-options.ts';
+import type { FollowOptions } from '../../protocol/options/follower-options.ts';
 import { objectToPath } from '../../protocol/options/mistaken-paths.ts';
 import type { OptionInputs } from '../../protocol/options/option-reader.ts';
 import { givenOptions } from '../../protocol/options/option-sources.ts';
 import {
   type GivenOptions,
+  OPTIONS,
   type OptionKey,
   optionSpec,
   type SchedulerOptions,
@@ -99,6 +101,11 @@ export async function archiveDefaults(directory: string, given: Partial<ArchiveL
     ...(await accessTo({ ...given, archive }, { ...options, archive: own })),
     archive: options.archive,
   };
+}
+
+export async function isOwnLocation(directory: string, location: ArchiveLocation): Promise<boolean> {
+  const places = await ownPlacesAt(location, await readLocations(directory));
+  return places.length > 0;
 }
 
 /** Returns the flags of `backup copy`, by their names in code. */
@@ -204,10 +211,37 @@ const NAMING: readonly OptionKey[] = ['frameworkName', 'masterUrls', 'zkState', 
 /** Returns the scheduler's flags, with their values, by which the environment names another cluster than `--config`. */
 export async function overriddenOptions(inputs: Omit<OptionInputs, 'file'>): Promise<readonly string[]> {
   const file = await readConfigFile(inputs);
-  const used = valuesOf(givenOptions({ ...inputs, file }));
-  const configured = valuesOf(givenOptions({ ...inputs, environment: {}, file }));
-  return NAMING.map((key) => optionSpec(key).name)
-    .filter((name) => used[name] !== configured[name])
+  const valuesWith = (environment: OptionInputs['environment']): Values =>
+    valuesOf({
+      frameworkName: OPTIONS.frameworkName.initial,
+      ...givenOptions({ ...inputs, environment, file }),
+    });
+
+  const names = NAMING.map((key) => optionSpec(key).name);
+  return flagsThatDiffer(names, valuesWith({}), valuesWith(inputs.environment));
+}
+
+/** The same for a follower. */
+export async function overriddenFollowOptions(
+  directory: string,
+  { endpoints, archive, archiveCopy }: FollowOptions,
+  typed: readonly string[],
+): Promise<readonly string[]> {
+  const stored = await readStoredFollowOptions(directory);
+  const configured = {
+    endpoints: stored.endpoints,
+    archive: stored.archive,
+    'archive-copy': stored.archiveCopy,
+  };
+
+  const open = Object.keys(configured).filter((name) => !typed.some((flag) => flag.startsWith(`--${name}=`)));
+  return flagsThatDiffer(open, configured, { endpoints, archive, 'archive-copy': archiveCopy });
+}
+
+/** What the directory leaves open, the environment may supply. */
+function flagsThatDiffer(names: readonly string[], configured: Values, used: Values): readonly string[] {
+  return names
+    .filter((name) => configured[name] != null && !isSame(used[name], configured[name]))
     .map((name) => `--${name} ${used[name]}`);
 }
 

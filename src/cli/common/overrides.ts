@@ -1,0 +1,95 @@
+import { existsSync, statSync } from 'node:fs';
+import type { Command } from 'commander';
+import { hideCredentials } from '../../base/hide-credentials.ts';
+import { dcosMode } from './dcos-mode.ts';
+import { optionOf, pathOf } from './directory-uses.ts';
+import { printNote } from './output.ts';
+
+/* What happens if the environment names another cluster than a typed `--config` (rule D4). */
+
+/** The commands that change nothing. Any other one refuses, so a new command is safe without a row. */
+const READING: readonly string[] = [
+  ...['check', 'permissions', 'status', 'diagnostics', 'endpoints', 'space', 'debug offers', 'proxy status'],
+  ...['pod list', 'pod status', 'pod info', 'plan list', 'plan status', 'update status', 'alarm list'],
+  ...[
+    'backup status',
+    'backup list',
+    'backup show',
+    'backup verify',
+    'backup log',
+    'backup get',
+    'backup diff',
+  ],
+  ...['tls status', 'tls ca', 'recovery list', 'recovery show', 'drill history', 'drill show'],
+];
+
+const SERVICES: readonly string[] = ['scheduler', 'proxy', 'backup follow'];
+
+/** Ends the command with a usage error, or says what it uses instead of the directory. */
+export function admitOverrides(running: Command, overrides: readonly string[], directory: string): void {
+  if (overrides.length === 0) return;
+
+  const path = pathOf(running);
+  const shown = overrides.map(hideCredentials);
+  // systemd gives a service only the variables of its unit, so none is there by accident.
+  const hasOwnEnvironment = SERVICES.includes(path) && process.env['INVOCATION_ID'] !== undefined;
+  if (READING.includes(path) || hasOwnEnvironment) {
+    for (const used of shown) printNote(`using ${used}, which overrides --config ${directory}`);
+    return;
+  }
+
+  const advice =
+    dcosMode() === null
+      ? 'Unset each such variable. If you mean its value, type it as an option.'
+      : 'Select the directory’s service with --name, and unset each such variable.';
+  running.error(
+    [
+      `error: --config ${directory} may be another cluster than this, so nothing was changed:`,
+      ...shown.map((used) => `  ${used}`),
+      advice,
+    ].join('\n'),
+  );
+}
+
+/**
+ * Describes the options that a variable has set to something other than the directory. What the directory leaves open,
+ * the environment may supply. No such option may have a secret as its value.
+ */
+export function overridesIn(
+  command: Command,
+  configured: Readonly<Record<string, unknown>>,
+): readonly string[] {
+  return Object.entries(configured).flatMap(([name, value]) => {
+    const option = optionOf(command, name);
+    if (value == null || option?.envVar === undefined || command.getOptionValueSource(name) !== 'env')
+      return [];
+
+    const used = String(command.getOptionValue(name));
+    const isSame = [used, process.env[option.envVar]].includes(String(value));
+    return isSame || used === '' ? [] : [`${option.long} ${used} from ${option.envVar}`];
+  });
+}
+
+/** Two clusters can have one address, such as that of this host. Then only the token says which one is meant. */
+export async function tokenOverrides(command: Command, tokenFile: string): Promise<readonly string[]> {
+  const source = command.getOptionValueSource('tokenFile');
+  const inVariable = process.env['ETCD_MESOS_API_TOKEN']?.trim();
+  const isFromEnvironment = source === 'env' || (source === undefined && Boolean(inVariable));
+  if (!isFromEnvironment || !existsSync(tokenFile)) return [];
+
+  const own = await peekToken(tokenFile);
+  const used = source === 'env' ? await peekToken(command.getOptionValue('tokenFile')) : inVariable;
+  if (own !== null && used === own) return [];
+
+  return source === 'env' ? overridesIn(command, { tokenFile }) : ['the token in ETCD_MESOS_API_TOKEN'];
+}
+
+/** Resolves with `null` if the file cannot be read, or is a pipe, which only the command itself may read. */
+async function peekToken(file: string): Promise<string | null> {
+  const { readToken } = await import('../../runtime/http/scheduler-client.ts');
+  try {
+    return statSync(file).isFile() ? await readToken(file) : null;
+  } catch {
+    return null;
+  }
+}
