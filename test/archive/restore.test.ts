@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -77,31 +78,40 @@ describe.for(restorableBinaries())('an archive of etcd $version.text', (binary) 
       { onProgress: () => undefined, signal: never },
     );
 
-  test('is restored to a data directory from which etcd continues at a higher revision, with all leases', async () => {
-    const seen = history.workload.observations.at(-1) ?? expect.fail('there is no observation');
-    const outcome = await restore(
-      'raised',
-      { kind: 'revision', revision: seen.revision },
-      { raiseBy: RAISE },
-    );
-    expect(outcome).toMatchObject({
-      revision: String(seen.revision),
-      headRevision: String(seen.revision + RAISE),
-      program: { version: binary.version.text },
-    });
-    expect((await readdir(directory)).filter((name) => name.startsWith('.'))).toEqual([]);
-    const etcd = await startLoneEtcd(binary, join(directory, 'raised'));
-    try {
-      const now = await observe(etcd.etcd3);
-      expect(now.revision).toBe(seen.revision + RAISE);
-      expect(plain({ ...now, revision: seen.revision })).toEqual(plain(seen));
-      expect(await leasesOf(etcd, seen)).toEqual(expectedLeases(seen, history.workload.granted));
-      const { header } = await etcd.etcd3.kv.put({ key: Buffer.from('after'), value: Buffer.from('x') });
-      expect(BigInt(header.revision)).toBe(now.revision + 1n);
-    } finally {
-      await etcd.stop();
-    }
-  });
+  test.for(['splice', 'replay'] as const)(
+    'is restored by a %s to a data directory from which etcd continues at a higher revision, with all leases',
+    async (method, { skip }) => {
+      const help = spawnSync(restoreProgram(binary) ?? '', ['snapshot', 'restore', '--help'], {
+        encoding: 'utf8',
+      });
+      skip(method === 'replay' && !help.stdout.includes('--bump-revision'), 'this etcd’s tool cannot raise');
+
+      const seen = history.workload.observations.at(-1) ?? expect.fail('there is no observation');
+      const outcome = await restore(
+        `raised-${method}`,
+        { kind: 'revision', revision: seen.revision },
+        { raiseBy: RAISE, method },
+      );
+      expect(outcome).toMatchObject({
+        revision: String(seen.revision),
+        headRevision: String(seen.revision + RAISE),
+        program: { version: binary.version.text },
+      });
+      expect((await readdir(directory)).filter((name) => name.startsWith('.'))).toEqual([]);
+      const etcd = await startLoneEtcd(binary, join(directory, `raised-${method}`));
+      try {
+        const now = await observe(etcd.etcd3);
+        expect(now.revision).toBe(seen.revision + RAISE);
+        expect(plain({ ...now, revision: seen.revision })).toEqual(plain(seen));
+        expect(await leasesOf(etcd, seen)).toEqual(expectedLeases(seen, history.workload.granted));
+        await expect(etcd.etcd3.getAll().revision(Number(seen.revision)).keys()).rejects.toThrow('compacted');
+        const { header } = await etcd.etcd3.kv.put({ key: Buffer.from('after'), value: Buffer.from('x') });
+        expect(BigInt(header.revision)).toBe(now.revision + 1n);
+      } finally {
+        await etcd.stop();
+      }
+    },
+  );
 
   test('is identical when it is restored by a replay through etcd', async () => {
     const seen = history.workload.observations.at(-1) ?? expect.fail('there is no observation');
@@ -140,9 +150,6 @@ describe.for(restorableBinaries())('an archive of etcd $version.text', (binary) 
     });
     const outcome = await restore('unknown', target, { archive });
     expect(outcome).toMatchObject({ method: 'replay', revision: String(seen.revision) });
-    await expect(restore('raised-too', target, { archive, raiseBy: 5n })).rejects.toThrow(
-      'cannot raise the revision',
-    );
   });
 
   const contentOf = async (name: string) => {

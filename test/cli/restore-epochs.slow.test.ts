@@ -33,17 +33,6 @@ test('a synthesized backup is dated by its last write, also once the log is gone
   }
 });
 
-test('a restore that ends below the highest revision of any epoch names it', async (context) => {
-  const site = await createEmptied(context);
-
-  expect((await restore(site, '--to', 'head', '--raise-by', '9')).notes).toEqual([
-    expect.stringMatching(
-      /at revision 29, but the cluster has reached revision 30 of epoch 1.* --raise-by 1000000000$/,
-    ),
-  ]);
-  expect((await restore(site, '--to', 'head', '--raise-by', '10')).notes).toEqual([]);
-});
-
 test('while an end pin stands, each command names the other epoch that has a revision', async (context) => {
   const site = await createEmptied(context);
   const time = new Date(timeOf(1, 15)).toISOString();
@@ -77,7 +66,7 @@ test('several members get the same cluster token only for the same data', async 
     const directory = site.path(`member-${count}`);
     const { stdout } = await site.run(
       ...['restore', '--data-dir', directory, '--name', name, '--initial-cluster', members],
-      ...['--initial-advertise-peer-urls', `http://${name}:2380`, ...words],
+      ...['--initial-advertise-peer-urls', `http://${name}:2380`, '--raise-by', '0', ...words],
     );
     const [wal = expect.unreachable()] = globSync(`${directory}/member/wal/*.wal`);
     // The IDs of the member and the cluster are in the first records.
@@ -93,7 +82,7 @@ test('several members get the same cluster token only for the same data', async 
   for (const words of [
     ['--to', '19'],
     ['--to', '20', '--epoch', '1'],
-    ['--to', '20', '--raise-by', '5'],
+    ['--to', '20', '--raise-by', '50'],
   ]) {
     const other = await restoreMember('a', ...words);
     expect(other.token).not.toBe(token);

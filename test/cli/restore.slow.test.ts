@@ -61,7 +61,7 @@ describe('restore', () => {
     expect(stderr).toContain('reading the full backup: ');
     expect(code).toBe(0);
     const backend = await openBackend(await checkedDatabase(createMemoryFile(await readFile(file))));
-    expect(backend.revision).toBe(40n);
+    expect(backend.revision).toBe(1_000_000_040n);
     expect(await temporaryFiles()).toEqual([]);
     const again = await restore('--snapshot-file', file);
     expect([again.code, again.stderr]).toEqual([2, expect.stringContaining('already exists')]);
@@ -111,6 +111,8 @@ describe('restore', () => {
         't1',
         '--to',
         '30',
+        '--raise-by',
+        '0',
       ],
     );
     expect([code, stdout]).toEqual([0, expect.stringContaining('restored     revision 30')]);
@@ -155,7 +157,7 @@ describe('restore', () => {
     [['--snapshot-file', 'x', '--to', 'yesterday'], 2, 'is not a valid restore target'],
     [['--snapshot-file', 'x', '--to', '2500-01-01T00:00Z'], 2, 'is in the future'],
     [['--snapshot-file', 'x', '--epoch', '2'], 2, 'has no epoch 2\n  Available epochs: 1.'],
-    [['--snapshot-file', 'x', '--raise-by', '-5'], 2, 'It must be an integer from 1'],
+    [['--snapshot-file', 'x', '--raise-by', '-5'], 2, 'It must be an integer from 0'],
     [['--snapshot-file', 'x', '--data-dir', 'y'], 2, 'cannot be used with'],
     [['--to', 'head'], 2, '--snapshot-file or --data-dir is required'],
     [['--data-dir', 'x', '--name', ''], 2, 'It must not be empty'],
@@ -255,6 +257,8 @@ test('the output of a restore has all details', async () => {
       revision: '1000',
       atMs: TIME_MS,
       headRevision: '1000001000',
+      highestKnownRevision: '1000',
+      unreadPlaces: 1,
       sizeBytes: 20_480,
       unknownLeases: ['694d77aa9e38260f'],
       proofs: {

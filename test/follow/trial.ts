@@ -124,12 +124,13 @@ export class Trial {
     );
   }
 
-  /** Restores a snapshot file, lets etcd's own tools start a new member from it, and compares what that serves. */
+  /** Restores an exact copy, lets etcd's own tools start a new member from it, and compares what that serves. */
   async expectRestores(expected: Moment, flags: Flags = {}): Promise<RestoreReport> {
     const file = this.path('restored.db');
     const printed = await this.run('restore --json', {
       archive: this.archive,
       'snapshot-file': file,
+      'raise-by': '0',
       ...flags,
     });
     const report = JSON.parse(printed) as RestoreReport;

@@ -21,6 +21,7 @@ test('only members with the same data form a cluster, and an undo then names the
     await trial.run('restore', {
       archive: trial.archive,
       to,
+      'raise-by': '0',
       ...member.identity,
       ...initialCluster(members),
     });

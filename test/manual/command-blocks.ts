@@ -21,13 +21,14 @@ export interface CommandBlock {
   /**
    * From the comment above the block:
    * - `<!-- test: run -->`: the commands end with exit code 0.
+   * - `<!-- test: refused -->`: the commands end with exit code 2.
    * - `<!-- test: wait -->`: the commands change nothing, and are repeated until they print the output.
    * - `<!-- test: start -->`: the command keeps running, as in a terminal of its own.
    * - `<!-- test: dcos -->`: test/kubernetes/readme.test.ts runs the commands against stand-ins for DC/OS.
    * - `<!-- test: edit FILE -->`: the block is a diff, which is applied to that file.
    * - `<!-- not tested: REASON -->`
    */
-  readonly mark: 'run' | 'wait' | 'start' | 'dcos' | 'edit' | 'not tested' | 'unmarked';
+  readonly mark: 'run' | 'refused' | 'wait' | 'start' | 'dcos' | 'edit' | 'not tested' | 'unmarked';
   readonly commands: string;
   /** The file of an edit. */
   readonly file?: string | undefined;
@@ -36,7 +37,7 @@ export interface CommandBlock {
 }
 
 const BLOCK =
-  /^(?:<!-- (?:test: (run|wait|start|dcos|edit)(?: (\S+))?|(not tested): .+) -->\n)?```(?:sh|shell|bash|diff)\n([\s\S]*?)^```$(?:\n```text\n([\s\S]*?)^```$)?/gm;
+  /^(?:<!-- (?:test: (run|refused|wait|start|dcos|edit)(?: (\S+))?|(not tested): .+) -->\n)?```(?:sh|shell|bash|diff)\n([\s\S]*?)^```$(?:\n```text\n([\s\S]*?)^```$)?/gm;
 
 const ROOT = join(import.meta.dirname, '../..');
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { quote } from '../../src/base/shell-quote.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { freePorts, until } from '../wait.ts';
-import { blocksUnder, commandBlocks } from './command-blocks.ts';
+import { blocksUnder, type CommandBlock, commandBlocks } from './command-blocks.ts';
 import { startGuideCluster } from './guide-cluster.ts';
 import { AS_ALICE, ETCDCTL } from './new-host.ts';
 import { start } from './new-user.ts';
@@ -122,11 +122,22 @@ test('docs/bare-hosts.md with etcd’s authentication, and the return to Mesos',
   const [client, peer, scheduler, follower] = await freePorts(4);
   operator.places.set('backup follow', `backup follow --port ${follower}`);
   operator.places.set('10.0.0.', '127.0.0.').set(':2379', `:${client}`).set(':2380', `:${peer}`);
-  operator.places.set('REVISION=81234', `REVISION=${revision}`).set('--port 23402', `--port ${scheduler}`);
-  await operator.follow(disable, list, certificates);
+  operator.places.set('--to 81234', `--to ${revision}`).set('--port 23402', `--port ${scheduler}`);
+  await operator.follow(disable, list, certificates, restore);
+
+  const refusal = await operator.run(`set +e\n${restore.commands}true`);
+  const [amount] = /--raise-by \d+/.exec(refusal) ?? expect.unreachable(refusal);
   for (const host of [0, 1, 2]) {
-    const commands = restore.commands.replace('m0 ADDRESS=10.0.0.1', `m${host} ADDRESS=10.0.0.${host + 1}`);
-    await operator.follow({ ...restore, commands }, etcd);
+    // These hosts share a disk.
+    const own = ({ commands }: CommandBlock): string =>
+      commands
+        .replace('m0 ADDRESS=10.0.0.1', `m${host} ADDRESS=10.0.0.${host + 1}`)
+        .replace('/var/lib/etcd-restored', `/var/lib/etcd-m${host}`)
+        .replace('--to 81234', `$& ${amount}`);
+    await operator.follow(
+      { mark: 'run', commands: own(restore), output: '…' },
+      { ...etcd, commands: own(etcd) },
+    );
   }
   await operator.follow(...blocksUnder('docs/bare-hosts.md', '4. Check the cluster'));
   const bare = 'etcdctl --endpoints https://10.0.0.3:2379';

@@ -107,7 +107,11 @@ export function operatorOf(user: User, places: Map<string, string>, blockMsMax: 
       return true;
     };
     if (mark === 'run') check(await run(commands));
-    else if (mark === 'edit') applyDiff(local(file), local(commands));
+    else if (mark === 'refused') {
+      const { code, printed } = await shell(commands);
+      expect(code, `${commands}${printed}`).toBe(2);
+      check(printed);
+    } else if (mark === 'edit') applyDiff(local(file), local(commands));
     else if (mark === 'wait')
       await until(commands, blockMsMax, async () => check((await shell(commands)).printed));
     else if (mark === 'start') {

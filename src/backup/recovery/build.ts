@@ -26,7 +26,8 @@ export async function buildDataFile(
     const notes = new Set<string>();
     const data = await load(source, ports, (note) => notes.add(note));
     const { revision, isAuthEnabled } = data.copy.backend;
-    const raiseTo = raiseAbove === null ? null : laterOf(revision, BigInt(raiseAbove)) + REVISION_BUMP;
+    const reached = laterOf(revision, data.reachedRevision ?? 0n);
+    const raiseTo = raiseAbove === null ? null : laterOf(reached, BigInt(raiseAbove)) + REVISION_BUMP;
     await data.copy.detach(raiseTo);
     const { sha256, sizeBytes } = await data.copy.seal(ports.readBack);
     if (sizeBytes >= LONG_SCAN_BYTES && data.archiveRevision !== null && data.provenRevision !== revision)

@@ -2,13 +2,14 @@ import { crc32 } from 'node:zlib';
 import { type DataFile, LEASE_COUNTS_MAX } from '../../protocol/recovery/jobs.ts';
 import type { EtcdBackend } from '../backend/backend.ts';
 import { recordsUpTo } from '../backend/key-list.ts';
-import { isTombstone } from '../backend/revision-key.ts';
+import { isTombstone, laterOf } from '../backend/revision-key.ts';
 import { checkTrailer } from '../backend/snapshot-file.ts';
 import type { EditableFile } from '../bolt/file-port.ts';
 import { fillWorkFile } from '../bolt/fill-work-file.ts';
 import { openBolt } from '../bolt/reader.ts';
 import { assertInitialArchive } from '../follow/ended-history.ts';
 import { createHashCheck } from '../log/full-data.ts';
+import { readEpochEnds } from '../restore/epoch-ends.ts';
 import { checkFileSize, lacksHash, NO_HASH_NOTE } from '../restore/snapshot-check.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 import { fromHead, openHistory } from './backup-source.ts';
@@ -39,7 +40,11 @@ async function load(ports: BuildPorts, note: AddNote): Promise<SourceData> {
     // The follower may have begun an epoch since the scheduler's check.
     await assertInitialArchive(history.archive, ports.signal);
     checkSize(history.ancestry.fulls.at(-1)?.document.sizeBytes ?? 0, ports.quotaBytes);
-    return await fromHead(history, ports);
+
+    // An earlier epoch may have got further than the newest.
+    const ends = await readEpochEnds(history.archive, ports.signal);
+    const reachedRevision = ends.map(({ revision }) => revision).reduce(laterOf, 0n);
+    return { ...(await fromHead(history, ports)), reachedRevision };
   }
   const file = await download(snapshot, ports);
   if (lacksHash(file.sizeBytes)) note(NO_HASH_NOTE);

@@ -12,6 +12,8 @@ export interface SourceData {
   readonly archiveRevision: bigint | null;
   readonly forkRevision: bigint | null;
   readonly provenRevision: bigint | null;
+  /** The highest revision that the source's cluster has reached, if the scheduler does not know that cluster. */
+  readonly reachedRevision?: bigint;
   readonly origin?: DataFile['origin'];
 }
 

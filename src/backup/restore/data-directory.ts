@@ -3,6 +3,7 @@ import { describeError } from '../../base/errors.ts';
 import type { Processes } from '../../base/ports.ts';
 import { EtcdBinaryError } from '../../protocol/etcd-versions.ts';
 import { noRoom } from './restore-error.ts';
+import type { RestoreOptions } from './restore-options.ts';
 
 /** The etcd tool that creates a data directory from a snapshot. */
 export interface RestoreProgram {
@@ -34,7 +35,7 @@ const REASON_CHARACTERS_MAX = 1000;
 export async function makeDataDirectory(
   program: RestoreProgram,
   snapshot: string,
-  target: NewDataDirectory,
+  target: NewDataDirectory & Pick<RestoreOptions, 'raiseBy'>,
   { processes, signal }: { readonly processes: Processes; readonly signal: AbortSignal },
 ): Promise<void> {
   const parent = path.dirname(target.directory);
@@ -58,6 +59,7 @@ export async function makeDataDirectory(
         `--initial-cluster=${target.initialCluster}`,
         `--initial-cluster-token=${target.token}`,
         `--initial-advertise-peer-urls=${target.peerUrls}`,
+        ...(target.raiseBy === undefined ? [] : [`--bump-revision=${target.raiseBy}`, '--mark-compacted']),
       ],
       cwd: parent,
       env: RESTORE_ENVIRONMENT,

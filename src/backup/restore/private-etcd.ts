@@ -55,17 +55,24 @@ export async function withPrivateEtcd<T>(
     readonly work: WorkDirectory;
     readonly signal: AbortSignal;
     readonly moreArguments?: readonly string[];
+    /** Lets etcdutl raise the snapshot's revision by this amount, and mark it as compacted. */
+    readonly raiseBy?: bigint | undefined;
   },
   use: (etcd: PrivateEtcd) => Promise<T>,
 ): Promise<T> {
-  const { host, work, signal, moreArguments = [] } = options;
+  const { host, work, signal, raiseBy, moreArguments = [] } = options;
   return await work.withDirectory(async (parent) => {
     const directory = path.join(parent, 'data');
     const initialCluster = `${MEMBER.name}=${MEMBER.peerUrl}`;
     const target = { directory, name: MEMBER.name, initialCluster, token: TOKEN, peerUrls: MEMBER.peerUrl };
     try {
       await snapshot.close();
-      await makeDataDirectory(restore, snapshot.path, target, { processes: host.processes, signal });
+      await makeDataDirectory(
+        restore,
+        snapshot.path,
+        { ...target, raiseBy },
+        { processes: host.processes, signal },
+      );
     } finally {
       await snapshot.remove();
     }

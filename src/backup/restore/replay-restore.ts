@@ -44,18 +44,21 @@ export interface ReplayOptions extends RestoreOptions {
  * reported.
  */
 export async function restoreByReplay(options: ReplayOptions): Promise<RestoredSnapshot> {
-  const { plan, programs } = options;
+  const { plan, programs, host, work, signal } = options;
   const skipped = [...plan.skipped];
   for await (const full of fullsToTry(plan)) {
     try {
       const { base, ...original } = await makeBase(options, full);
-      const { file, report } = await withPrivateEtcd(
+      const replayed = await withPrivateEtcd(
         programs,
         base,
-        { ...options, moreArguments: LARGE_TRANSACTIONS },
-        async (etcd) => await replayInto(etcd, options, full, original),
+        { host, work, signal, moreArguments: LARGE_TRANSACTIONS },
+        async (etcd) => await replayInto(etcd, options, full, original.times),
       );
-      return { file, report: { ...report, passedOver: skipped } };
+
+      const { file: taken, report } = await raise(replayed, options);
+      const file = await withOriginal(taken, original, work);
+      return { file, report: { ...report, passedOver: skipped, sizeBytes: file.sizeBytes } };
     } catch (error) {
       if (!(error instanceof ArchiveError)) throw error;
       skipped.push({ full: full.name, why: error.message });
@@ -81,7 +84,7 @@ async function makeBase(
     await copyFull(options, full, source);
     const database = await openBolt(databaseIn(source));
     const original = { times: await leaseTimes(database), isAuthEnabled: await isAuthEnabledIn(database) };
-    const base = await writeNewFile(work, async (file) => await writeReplayBase(file, database));
+    const base = await writeNewFile(work, 'result', async (file) => await writeReplayBase(file, database));
     return { base, ...original };
   } finally {
     await source.remove();
@@ -93,7 +96,7 @@ async function replayInto(
   etcd: PrivateEtcd,
   options: ReplayOptions,
   full: Full,
-  original: Original,
+  times: LeaseTimes,
 ): Promise<RestoredSnapshot> {
   const { archive, plan, acceptsMismatch, signal } = options;
   const fullRevision = BigInt((await etcd.client.status(signal)).revision);
@@ -110,7 +113,7 @@ async function replayInto(
   const { revision, events, unknownLeases } = await replay(client, changes, {
     after: fullRevision,
     to: plan.revision,
-    times: original.times,
+    times,
     signal,
   }).finally(() => client.close());
   await collectProofs(notes.proofs, archive, plan.ancestry, { from: revision, to: revision, signal });
@@ -123,7 +126,7 @@ async function replayInto(
       { hint: 'To use the result anyway, pass --accept-mismatch.' },
     );
   }
-  const file = await takeSnapshot(etcd, options, original);
+  const file = await takeSnapshot(etcd, options);
   const made = {
     fullRevision,
     skipped: [],
@@ -162,24 +165,41 @@ async function compareHashes(
   return { agreeing, newestAgreeing, disagreeing, notComparable, leftOut: 0 };
 }
 
-/** Takes a snapshot of the temporary etcd and puts the original lease TTLs and authentication back. */
-async function takeSnapshot(
-  { url }: PrivateEtcd,
-  { work, host, signal }: ReplayOptions,
-  { times, isAuthEnabled }: Original,
-): Promise<WorkFile> {
+/** Only etcd's own tool may know how a revision is stored. It writes no snapshot, so a second etcd takes one. */
+async function raise(replayed: RestoredSnapshot, options: ReplayOptions): Promise<RestoredSnapshot> {
+  const { programs, raiseBy, signal } = options;
+  if (raiseBy === undefined) return replayed;
+
+  return await withPrivateEtcd(programs, replayed.file, options, async (etcd) => {
+    const { revision: headRevision } = await etcd.client.status(signal);
+    return { file: await takeSnapshot(etcd, options), report: { ...replayed.report, headRevision } };
+  });
+}
+
+async function takeSnapshot({ url }: PrivateEtcd, { work, host, signal }: ReplayOptions): Promise<WorkFile> {
   const client = createStreamClient({ url }, host.clock);
-  const taken = await work.newFile('full');
   try {
-    await fillFile(taken, client.snapshot(signal));
+    return await writeNewFile(work, 'full', async (file) => await fillFile(file, client.snapshot(signal)));
+  } finally {
+    client.close();
+  }
+}
+
+/** Replaces a temporary etcd's snapshot with one that has the original lease TTLs and authentication. */
+async function withOriginal(
+  taken: WorkFile,
+  { times, isAuthEnabled }: Original,
+  work: RestoreOptions['work'],
+): Promise<WorkFile> {
+  try {
     const database = await openBolt(await checkedDatabase(taken));
     const ttlOf = (id: bigint): bigint => times.get(id) ?? UNKNOWN_LEASE_TTL_SECONDS;
     return await writeNewFile(
       work,
+      'result',
       async (file) => await copyWithLeases(file, database, ttlOf, isAuthEnabled),
     );
   } finally {
-    client.close();
     await taken.remove();
   }
 }
@@ -187,9 +207,10 @@ async function takeSnapshot(
 /** Creates a file and fills it by calling `write`. Deletes the file if `write` fails. */
 async function writeNewFile(
   work: RestoreOptions['work'],
-  write: (file: WorkFile) => Promise<void>,
+  purpose: 'full' | 'result',
+  write: (file: WorkFile) => Promise<unknown>,
 ): Promise<WorkFile> {
-  const file = await work.newFile('result');
+  const file = await work.newFile(purpose);
   try {
     await write(file);
     return file;

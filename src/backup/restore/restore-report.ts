@@ -21,7 +21,7 @@ export interface RestoreReport {
   readonly revision: string;
   /** When the revision was archived, or `null` if unknown. */
   readonly atMs: number | null;
-  /** The revision that the restored etcd will report. It is higher than `revision` only if `--raise-by` was used. */
+  /** The revision that the restored etcd will report. It equals `revision` in an exact copy. */
   readonly headRevision: string;
   readonly sizeBytes: number;
   /** The hex IDs of the leases whose TTL is not recorded in the archive. */

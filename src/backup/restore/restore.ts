@@ -1,7 +1,6 @@
 import { hasUnknownFormat } from '../backend/backend-error.ts';
 import type { EtcdHost, EtcdPrograms } from './private-etcd.ts';
 import { restoreByReplay } from './replay-restore.ts';
-import { RestoreError } from './restore-error.ts';
 import type { RestoredSnapshot, RestoreOptions } from './restore-options.ts';
 import { onlyReadableBy } from './restore-plan.ts';
 
@@ -24,18 +23,13 @@ export async function restoreSnapshot(
   options: SnapshotOptions,
   splice: (options: RestoreOptions) => Promise<RestoredSnapshot>,
 ): Promise<RestoredSnapshot> {
-  const { method, plan, raiseBy } = options;
+  const { method, plan } = options;
   if (method !== 'replay') {
     try {
       return await splice(options);
     } catch (error) {
       if (method === 'splice' || !hasUnknownFormat(error)) throw error;
     }
-  }
-  if (raiseBy !== undefined) {
-    throw new RestoreError('bad-target', 'the replay method cannot raise the revision', {
-      hint: 'Restore without --raise-by, then run `etcdutl snapshot restore --bump-revision --mark-compacted`.',
-    });
   }
   const programs = await options.findPrograms();
   return await restoreByReplay({ ...options, programs, plan: await onlyReadableBy(programs.restore, plan) });

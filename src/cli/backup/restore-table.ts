@@ -4,15 +4,16 @@ import { distanceText, timeText } from '../../backup/restore/restore-target.ts';
 import type { Synthesis } from '../../backup/upkeep/synthesis.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
+import type { PlacesOutcome } from '../../runtime/restore/restore-from-places.ts';
 import type { RestoreOutcome } from '../../runtime/restore/run-restore.ts';
 import type { Paint } from '../common/colours.ts';
 
 type Line = readonly [label: string, text: string];
 
 /** The output of `etcd-mesos restore`. @param target the value of `--to` */
-export function renderRestore(restored: RestoreOutcome, target: string, paint: Paint): string {
+export function renderRestore(restored: PlacesOutcome, target: string, paint: Paint): string {
   const outcome = printableAll(restored);
-  const { full, passedOver, revision, headRevision, atMs, unknownLeases, program } = outcome;
+  const { full, passedOver, revision, atMs, unknownLeases, program } = outcome;
   const time = atMs === null ? '' : ` of ${timeText(atMs)}`;
   const distance = distanceText(target, atMs);
   return linesOf([
@@ -30,14 +31,7 @@ export function renderRestore(restored: RestoreOutcome, target: string, paint: P
       ? []
       : [['method', paint('each revision was replayed through a temporary etcd', 'yellow')] as const]),
     ...hashLines(outcome, paint),
-    ...(headRevision === revision
-      ? []
-      : [
-          [
-            'raised',
-            `the current revision is now ${headRevision}; all earlier revisions are compacted`,
-          ] as const,
-        ]),
+    ...raiseLines(outcome),
     ...(unknownLeases.length === 0
       ? []
       : [
@@ -59,6 +53,20 @@ export function renderRestore(restored: RestoreOutcome, target: string, paint: P
           ] as const,
         ]),
   ]);
+}
+
+function raiseLines(outcome: PlacesOutcome): readonly Line[] {
+  const { revision, headRevision, highestKnownRevision, unreadPlaces } = outcome;
+  if (headRevision === revision) return [['not raised', 'this is an exact copy']];
+
+  const unread =
+    unreadPlaces === 0
+      ? ''
+      : `, but ${countOf(unreadPlaces, 'location or epoch', 'locations or epochs')} could not be read`;
+  return [
+    ['raised', `the current revision is now ${headRevision}; all earlier revisions are compacted`],
+    ['', `the highest known revision was ${highestKnownRevision}${unread}`],
+  ];
 }
 
 function tokenLines({ clusterToken }: RestoreOutcome): readonly Line[] {

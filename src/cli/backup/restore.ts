@@ -1,12 +1,8 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { parseTarget } from '../../backup/restore/restore-target.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
-import type { PlacesRequest } from '../../runtime/restore/restore-from-places.ts';
-import type {
-  DataDirectoryOutput,
-  RestoreOutcome,
-  RestoreRequest,
-} from '../../runtime/restore/run-restore.ts';
+import type { PlacesOutcome, PlacesRequest } from '../../runtime/restore/restore-from-places.ts';
+import type { DataDirectoryOutput, RestoreRequest } from '../../runtime/restore/run-restore.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 import { parseNonEmpty, parsePath } from '../common/option-values.ts';
 import { printNote, printResult } from '../common/output.ts';
@@ -15,6 +11,7 @@ import { SHARED_HEADINGS } from '../help/headings.ts';
 import { type ApprovalFlags, addApprovalOptions } from '../recovery/approval.ts';
 import { type ArchiveFlags, addArchiveOptions, MOMENT, parseEpoch, parseMoment } from './archive-flags.ts';
 import { progressOn } from './progress.ts';
+import { commandWithRaise } from './restore-command.ts';
 
 interface Flags extends ArchiveFlags, ApprovalFlags {
   readonly intoCluster?: true;
@@ -61,7 +58,7 @@ export function register(command: Command): void {
     .option('--data-dir <directory>', 'Write a data directory for etcd', parsePath)
     .option(
       '--raise-by <number>',
-      'Add this number to the restored revision, so that clients never see revisions go backwards',
+      'Add this number to the restored revision; 0 gives an exact copy; default: up to 1000000000 above the highest known revision',
       parseRaise,
     )
     .optionsGroup('With --data-dir:')
@@ -117,9 +114,9 @@ export function register(command: Command): void {
 With --config and without --archive, both backup locations are read. The first
 is used, unless only the second has the target, or has more up to it.
 
-If clients may have seen revisions after the restore point, use
---raise-by 1000000000. Otherwise they will treat stale data as current.
---into-cluster always raises the revision.
+The revision is raised above all that clients can have seen, and earlier ones
+are compacted, so clients read their keys again. Several members need the same
+--raise-by. Without it, restore only prints the command for all hosts.
 
 Exit code: 0 on success, 1 if the target is not in the archive or the restore
 is declined or cancelled, 2 for invalid input, 7 if the replay method lacks a
@@ -156,7 +153,7 @@ async function run(command: Command, flags: Flags): Promise<void> {
   // A program reads the JSON, but these are for the person who runs it.
   if (flags.json === true) for (const note of notes) printNote(note);
 
-  const outcome: RestoreOutcome = { ...restored, notes: [...notes, ...restored.notes] };
+  const outcome: PlacesOutcome = { ...restored, notes: [...notes, ...restored.notes] };
   const { renderRestore } = await import('./restore-table.ts');
   printResult(flags, outcome, (paint) => renderRestore(outcome, flags.to, paint));
 }
@@ -189,19 +186,28 @@ async function restore(
   flags: Flags,
   output: RestoreRequest['output'],
   onNote: (note: string) => void,
-): Promise<RestoreOutcome> {
-  const [{ findBackupPlaces }, { restoreFromPlaces }, { interruptible }] = await Promise.all([
+): Promise<PlacesOutcome> {
+  const [
+    { findBackupPlaces, findUnnamedLocations },
+    { membersIn },
+    { restoreFromPlaces },
+    { interruptible },
+  ] = await Promise.all([
     import('../../install/setup/configured-places.ts'),
+    import('../../backup/recovery/data-directory.ts'),
     import('../../runtime/restore/restore-from-places.ts'),
     import('../../runtime/restore/interruptible.ts'),
   ]);
 
   const { epoch, raiseBy, method, etcd, etcdutl, owner } = flags;
+  const target = parseTarget(flags.to);
+  const places = await findBackupPlaces(flags, command.getOptionValueSource('archive') === 'cli');
   const request: PlacesRequest = {
-    ...{ epoch, output, raiseBy, method, owner },
-    target: parseTarget(flags.to),
+    ...{ target, places, epoch, output, raiseBy, method, owner },
     isDefaultTarget: command.getOptionValueSource('to') === 'default',
-    places: await findBackupPlaces(flags, command.getOptionValueSource('archive') === 'cli'),
+    unnamedLocations: await findUnnamedLocations(flags, places),
+    hasOtherMembers: output.kind === 'data-directory' && membersIn(output.initialCluster).length > 1,
+    commandFor: (position, amount) => commandWithRaise(command, target, position, amount),
     acceptsMismatch: flags.acceptMismatch,
     proofsMax: flags.allHashes === true ? undefined : HASHES_MAX,
     programs: { etcd, etcdutl },
@@ -263,6 +269,6 @@ function parseInitialCluster(text: string): string {
 }
 
 function parseRaise(text: string): bigint {
-  if (/^[1-9]\d{0,17}$/.test(text)) return BigInt(text);
-  throw new InvalidArgumentError('It must be an integer from 1 to 999999999999999999.');
+  if (/^(0|[1-9]\d{0,17})$/.test(text)) return BigInt(text);
+  throw new InvalidArgumentError('It must be an integer from 0 to 999999999999999999.');
 }

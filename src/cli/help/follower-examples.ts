@@ -71,7 +71,7 @@ on all hosts, by moving its manifests away. Then give each host the same revisio
 from backup list or backup log, and the names and URLs from its etcd.yaml:
   mv /var/lib/etcd/member /var/lib/etcd-replaced-$(date +%s)
   etcd-mesos restore --config ${DIRECTORY} --to 554 \\
-    --raise-by 1000000000 --data-dir /var/lib/etcd --name cp1 \\
+    --data-dir /var/lib/etcd --name cp1 \\
     --initial-advertise-peer-urls https://10.0.0.1:2380 \\
     --initial-cluster cp1=https://10.0.0.1:2380`,
 } as const;

@@ -1,6 +1,6 @@
 import path from 'node:path';
 import { UNIT_STATE_DIR } from '../../protocol/options/follower-options.ts';
-import { placeValuesOf } from '../../protocol/stores/place-options.ts';
+import { type PlacePrefix, placeValuesOf } from '../../protocol/stores/place-options.ts';
 import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
 import { placeOf } from '../../runtime/archive/scheduler-places.ts';
 import { defaultFollowerStateDir } from '../../runtime/follower/follower-config.ts';
@@ -42,4 +42,21 @@ export async function findBackupPlaces(
   // A follower's state knows the first location by this spelling.
   const first: ArchiveLocation = { ...given, archive: placeOf(given.archive, options).archive };
   return { ...alone, first, second, stateDir, isNamed: false };
+}
+
+/** Lists the locations in the directory that {@link findBackupPlaces} has left out, because the command names one. */
+export async function findUnnamedLocations(
+  given: ArchiveLocation & { readonly config?: string },
+  { isNamed }: BackupPlaces,
+): Promise<readonly ArchiveLocation[]> {
+  if (!isNamed || given.config === undefined || !(await isDirectory(given.config))) return [];
+
+  const options = await readLocations(given.config);
+  const named = await ownPlacesAt(given, options);
+  const all: readonly PlacePrefix[] = ['archive', 'archiveCopy'];
+
+  return all.flatMap((prefix) => {
+    const place = options[prefix];
+    return place === null || named.includes(prefix) ? [] : placeOf(place, options, prefix);
+  });
 }

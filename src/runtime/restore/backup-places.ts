@@ -41,6 +41,8 @@ export interface OpenLocation<T> extends Located {
 /** A location that is absent, cannot be read, or holds another archive. */
 export interface FailedLocation extends Located {
   readonly error: CodedError<string>;
+  /** Those of the other archive. */
+  readonly ends?: readonly Position[];
 }
 
 export interface Sight<T> {
@@ -84,6 +86,15 @@ export async function lookAtPlaces<T>(
   }
 
   return { open, failed, spools: await lookAtSpools(places, open[0]?.archive, signal) };
+}
+
+/** Reads only how far a location reaches. Call `endDespiteHungFiles` afterwards. */
+export async function lookAtEnds(
+  location: ArchiveLocation,
+  signal: AbortSignal,
+): Promise<Omit<OpenLocation<null>, 'name'> | Omit<FailedLocation, 'name'>> {
+  const read = (): Promise<null> => Promise.resolve(null);
+  return await lookAtLocation('second', location, { read, silenceMs: SILENCE_MS, signal });
 }
 
 /** For the restore itself, so that a location which falls silent later does not keep the other from being tried. */
@@ -140,9 +151,12 @@ async function findArchiveId(
   return remembered.includes(second.archive.id) ? second.archive.id : (remembered[0] ?? null);
 }
 
-function asOtherArchive({ name, place, archive }: OpenLocation<unknown>, wantedId: string): FailedLocation {
+function asOtherArchive(
+  { name, place, archive, ends }: OpenLocation<unknown>,
+  wantedId: string,
+): FailedLocation {
   const error = new ArchiveError('other-archive', `${place} holds archive ${archive.id}, not ${wantedId}`);
-  return { name, place, error };
+  return { name, place, error, ends };
 }
 
 async function lookAtSpools(

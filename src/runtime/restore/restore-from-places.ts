@@ -1,9 +1,15 @@
 import { assertDefaultTarget } from '../../backup/follow/ended-history.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import { isDataError } from '../../backup/recovery/unusable-source.ts';
-import { describePosition, newestEpoch } from '../../backup/restore/epoch-ends.ts';
+import { describePosition, newestEpoch, type Position } from '../../backup/restore/epoch-ends.ts';
 import { chooseLocations, type Offer, type Wish } from '../../backup/restore/location-choice.ts';
-import { describeLowerRevision } from '../../backup/restore/lower-revision.ts';
+import {
+  chooseRaise,
+  describeLowerRevision,
+  findReach,
+  type RaiseWish,
+  type Reach,
+} from '../../backup/restore/raise.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import { planRestore, type RestorePlan } from '../../backup/restore/restore-plan.ts';
 import {
@@ -14,8 +20,10 @@ import {
 import { ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { assert } from '../../base/assert.ts';
 import { type CodedError, describeError, hasCode } from '../../base/errors.ts';
+import type { ArchiveLocation } from '../archive/archive-place.ts';
 import {
   type BackupPlaces,
+  lookAtEnds,
   lookAtPlaces,
   type OpenLocation,
   type Sight,
@@ -24,10 +32,19 @@ import {
 import { describeLead, describeLeftOut, describeLocation } from './place-notes.ts';
 import { type RestoreControl, type RestoreOutcome, type RestoreRequest, restoreTo } from './run-restore.ts';
 
-export interface PlacesRequest extends Wish, Omit<RestoreRequest, 'archive' | 'plan'> {
+export interface PlacesRequest extends Wish, RaiseWish, Omit<RestoreRequest, 'archive' | 'plan'> {
   readonly places: BackupPlaces;
+  /** The configured locations that `places` leaves out. Only their highest revisions are read. */
+  readonly unnamedLocations: readonly ArchiveLocation[];
   /** Whether nobody has typed the target. An end pin then refuses the restore (rule F3). */
   readonly isDefaultTarget: boolean;
+}
+
+export interface PlacesOutcome extends RestoreOutcome {
+  /** The highest revision in any epoch, location or spool that could be read. */
+  readonly highestKnownRevision: string;
+  /** How many locations and later epochs could not be read. A raise that was not typed allows for each. */
+  readonly unreadPlaces: number;
 }
 
 export interface PlacesControl extends RestoreControl {
@@ -53,7 +70,7 @@ type Source = OpenLocation<Finding> & Offer;
 export async function restoreFromPlaces(
   request: PlacesRequest,
   control: PlacesControl,
-): Promise<RestoreOutcome> {
+): Promise<PlacesOutcome> {
   const { onNote, onCandidate, signal } = control;
   const sight = await lookAtPlaces(request.places, (archive) => examine(archive, request, signal), signal);
   for (const note of describeLeftOut(sight)) onNote(note);
@@ -73,8 +90,19 @@ export async function restoreFromPlaces(
   if (best === undefined) throw refuse(sight, onNote);
   for (const note of explainChoice(best, sources, epoch)) onNote(note);
 
+  assert(best.position !== null, 'a chosen location has the target');
+  const reach = await lookForReach(best.position, sight, request.unnamedLocations, control);
+  const amount = chooseRaise(best.position, reach, request);
+  const raiseBy = amount === 0n ? undefined : amount;
+
   try {
-    return withRevisionNote(await restoreFromFirstSound(chosen, request, control), sight);
+    const outcome = await restoreFromFirstSound(chosen, { ...request, raiseBy }, control);
+    return {
+      ...outcome,
+      highestKnownRevision: String(reach.highest.revision),
+      unreadPlaces: reach.unread,
+      notes: [...outcome.notes, ...describeLowerRevision(BigInt(outcome.headRevision), reach)],
+    };
   } catch (error) {
     const untried = sources.filter((source) => !chosen.includes(source));
     if (isFaultOfLocation(error)) for (const note of untried.flatMap(describeAlternative)) onNote(note);
@@ -182,10 +210,22 @@ function isFaultOfLocation(error: unknown): boolean {
   return error instanceof ArchiveStoreError || isDataError(error);
 }
 
-function withRevisionNote(outcome: RestoreOutcome, { open, spools }: Sight<unknown>): RestoreOutcome {
-  const archived = open.flatMap(({ ends }) => ends);
-  const spooled = spools.flatMap(({ end }) => end ?? []);
+/** A location counts even if nothing is restored from it, because clients may have seen its revisions. */
+async function lookForReach(
+  restored: Position,
+  { open, failed, spools }: Sight<unknown>,
+  unnamed: readonly ArchiveLocation[],
+  { onNote, signal }: PlacesControl,
+): Promise<Reach> {
+  const others = await Promise.all(unnamed.map((location) => lookAtEnds(location, signal)));
+  for (const other of others) {
+    if ('error' in other)
+      onNote(`${other.place} cannot be read, and may know higher revisions: ${describeError(other.error)}`);
+  }
 
-  const note = describeLowerRevision(BigInt(outcome.headRevision), [...archived, ...spooled]);
-  return note === null ? outcome : { ...outcome, notes: [...outcome.notes, note] };
+  const locations = [...open, ...failed, ...others];
+  const archived = locations.flatMap(({ ends }) => ends ?? []);
+  const spooled = spools.flatMap(({ end }) => end ?? []);
+  const unread = locations.filter(({ ends }) => ends === undefined);
+  return findReach(restored, [...archived, ...spooled], unread.length);
 }

@@ -26,6 +26,28 @@ export async function findEtcdPrograms({ etcd = 'etcd', etcdutl }: NamedPrograms
   return { restore: await findRestoreProgram(etcdutl), etcd: await findEtcdProgram(etcd, '--etcd') };
 }
 
+/** Rejects with an `EtcdBinaryError` if the program cannot raise a revision. Only its help tells that for every release. */
+export async function assertCanRaise({ path, kind, version }: RestoreProgram): Promise<void> {
+  const help = await outputOf(path, ['snapshot', 'restore', '--help']);
+  if (help.includes('--bump-revision')) return;
+
+  throw new EtcdBinaryError('refused', `a replay cannot raise the revision with ${kind} ${version}`, {
+    hint: 'Set --etcdutl to a release that has --bump-revision, or pass --raise-by 0 for an exact copy.',
+  });
+}
+
+async function outputOf(program: string, args: readonly string[]): Promise<string> {
+  try {
+    const options = { timeout: VERSION_TIMEOUT_MS, env: RESTORE_ENVIRONMENT };
+    return (await promisify(execFile)(program, args, options)).stdout;
+  } catch (cause) {
+    throw new EtcdBinaryError('not-run', `${program} ${args.join(' ')} failed: ${describeError(cause)}`, {
+      cause,
+      hint: HINT,
+    });
+  }
+}
+
 /** Finds etcdutl or etcdctl and checks that it can restore snapshots. Rejects with an `EtcdBinaryError`. */
 export async function findRestoreProgram(given: NamedPrograms['etcdutl']): Promise<RestoreProgram> {
   let found: string | null = null;
@@ -37,17 +59,7 @@ export async function findRestoreProgram(given: NamedPrograms['etcdutl']): Promi
       given === undefined ? 'neither etcdutl nor etcdctl is in PATH' : `the program ${given} was not found`;
     throw new EtcdBinaryError('not-found', `etcdutl is missing: ${what}`, { hint: HINT });
   }
-  let output: string;
-  try {
-    const run = promisify(execFile);
-    const options = { timeout: VERSION_TIMEOUT_MS, env: RESTORE_ENVIRONMENT };
-    ({ stdout: output } = await run(found, ['version'], options));
-  } catch (cause) {
-    throw new EtcdBinaryError('not-run', `${found} version failed: ${describeError(cause)}`, {
-      cause,
-      hint: HINT,
-    });
-  }
+  const output = await outputOf(found, ['version']);
   const match = /^(etcdutl|etcdctl) version: (3\.(\d+)\.\d+\S*)/m.exec(output);
   const [, name, version = '', minorText] = match ?? [];
   const minor = Number(minorText);

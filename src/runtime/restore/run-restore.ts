@@ -8,6 +8,7 @@ import {
   type NewDataDirectory,
   type RestoreProgram,
 } from '../../backup/restore/data-directory.ts';
+import type { EtcdPrograms } from '../../backup/restore/private-etcd.ts';
 import { restoreAsRecovery } from '../../backup/restore/recovery-restore.ts';
 import { restoreSnapshot, type SnapshotOptions } from '../../backup/restore/restore.ts';
 import { onlyReadableBy } from '../../backup/restore/restore-plan.ts';
@@ -21,6 +22,7 @@ import { assertAdvertised } from './advertised-urls.ts';
 import { findOutputPlace } from './output-place.ts';
 import { type OpenOutput, openOutput } from './restore-output.ts';
 import {
+  assertCanRaise,
   createEtcdHost,
   findEtcdPrograms,
   findRestoreProgram,
@@ -88,7 +90,7 @@ export async function restoreTo(
       plan,
       work: open.work,
       host: createEtcdHost(),
-      findPrograms: async () => await findEtcdPrograms(programs),
+      findPrograms: async () => await findReplayPrograms(request),
       onProgress,
       signal,
     };
@@ -104,6 +106,12 @@ export async function restoreTo(
   } finally {
     await open.close();
   }
+}
+
+async function findReplayPrograms({ programs, raiseBy }: RestoreRequest): Promise<EtcdPrograms> {
+  const found = await findEtcdPrograms(programs);
+  if (raiseBy !== undefined) await assertCanRaise(found.restore);
+  return found;
 }
 
 type WrittenOutput = Omit<RestoreOutcome, 'output' | 'notes'>;

@@ -182,4 +182,14 @@ describe('an initial snapshot', () => {
     );
     expect(await hashOf(bytes)).toBe(await hashAt(40));
   });
+
+  test('is raised above every epoch of that archive', async () => {
+    await (await model.child(10)).full(await snapshotOf(puts(2, 10)));
+
+    const built = await buildInMemory(
+      { kind: 'initial-snapshot' },
+      { initialSnapshot: async () => ({ kind: 'archive', store: model.store }), raiseAbove: '0' },
+    );
+    expect(built).toMatchObject({ revision: '10', headRevision: '1000000040' });
+  });
 });

@@ -1,0 +1,31 @@
+import type { Command, Option } from 'commander';
+import type { Position } from '../../backup/restore/epoch-ends.ts';
+import type { RestoreTarget } from '../../backup/restore/restore-target.ts';
+import { command, type Message } from '../../base/message.ts';
+
+const REPLACED: readonly string[] = ['to', 'epoch', 'raise-by'];
+
+/** Returns the `restore` that was typed, with this amount, and with a target that means `position` on every host. */
+export function commandWithRaise(
+  typed: Command,
+  target: RestoreTarget,
+  { epoch, revision }: Position,
+  raiseBy: bigint,
+): Message {
+  // Any other target also chooses the users and roles. A time is absolute by now.
+  const to: string = target.kind === 'head' ? String(revision) : typed.getOptionValue('to');
+  const chosen = ['--to', to, '--epoch', String(epoch), '--raise-by', String(raiseBy)];
+
+  const kept = typed.options.filter((option) => isGiven(typed, option) && !REPLACED.includes(option.name()));
+  const words = kept.flatMap((option) => {
+    const flag = `--${option.name()}`;
+    return option.required ? [flag, String(typed.getOptionValue(option.attributeName()))] : [flag];
+  });
+  return command('restore', ...chosen, ...words);
+}
+
+/** Another host's shell may lack the variable that names the directory. */
+function isGiven(typed: Command, option: Option): boolean {
+  const source = typed.getOptionValueSource(option.attributeName());
+  return source === 'cli' || (source === 'env' && option.name() === 'config');
+}
