@@ -28,12 +28,15 @@ export function decodeFields(bytes: Uint8Array): ProtoFields {
 }
 
 /** Passes on each field without collecting them, for the messages that are decoded by the million. */
-export function visitFields(bytes: Uint8Array, visit: (number: number, value: ProtoValue) => void): void {
+export function visitFields(
+  bytes: Uint8Array,
+  visit: (number: number, value: ProtoValue, end: number) => void,
+): void {
   for (let offset = 0; offset < bytes.length; ) {
     const tag = readVarint(bytes, offset);
     const key = Number(tag.value);
     const field = readValue(bytes, tag.end, key % 8);
-    visit(Math.floor(key / 8), field.value);
+    visit(Math.floor(key / 8), field.value, field.end);
     offset = field.end;
   }
 }

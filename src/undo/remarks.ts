@@ -1,4 +1,5 @@
 import { countKey, type KeyCount } from './key-counts.ts';
+import { mayHaveGeneration } from './kubernetes/generations.ts';
 import { keeperOf, type Step } from './kubernetes/misfits.ts';
 import { ObjectIndex } from './kubernetes/object-index.ts';
 import type { StoredObject } from './kubernetes/stored-objects.ts';
@@ -9,6 +10,8 @@ export type Remark =
   | 'withoutLease'
   | 'unmarked'
   | 'encrypted'
+  /** An object that cannot be read, and whose status may claim that its generation was dealt with. */
+  | 'oldGeneration'
   /** A claim whose volume may have been erased. */
   | 'volumeClaim'
   /** A volume whose claim comes back together with its owner. */
@@ -37,6 +40,7 @@ export function findRemarks(
 
     if (found?.isTerminating) note('unmarked');
     if (!wanted.isReadable) note('encrypted');
+    if (!wanted.isReadable && mayHaveGeneration(wanted)) note('oldGeneration');
     if (wanted.resource === CLAIMS && found?.uid !== wanted.uid && mayHaveLostData(wanted, living))
       note('volumeClaim');
     if (needsReturningOwner(wanted, returning)) note('ownerWasGone');

@@ -6,6 +6,7 @@ import { PASS_PAUSE_MS } from './causes/marks.ts';
 import { asEntry, bufferOf, type Entry } from './history/entry.ts';
 import { type Selection, selectionOf } from './history/selection.ts';
 import { isEphemeralClaim } from './kubernetes/controlled-pods.ts';
+import { withNextGeneration } from './kubernetes/generations.ts';
 import { namespaceKeyOf } from './kubernetes/keys.ts';
 import { LivingObjects, type Reach, type StoredObject, storedObjectOf } from './kubernetes/stored-objects.ts';
 import { CLAIMS, DEFINITIONS, isContainer, VOLUMES } from './kubernetes/types.ts';
@@ -201,7 +202,11 @@ export class DeletionStop {
 
   /** Returns `null` if the value is right as it is. */
   async #valueWithoutMark({ object, entry }: Suspect, { before }: KeyDeletion): Promise<Buffer | null> {
-    if (object.isReadable) return unmarkedValue(object, entry.value);
+    if (object.isReadable) {
+      // The object has existed all along, so its present generation is also its last archived one.
+      const unmarked = unmarkedValue(object, entry.value);
+      return unmarked && withNextGeneration(unmarked, 0n);
+    }
 
     const past = await this.#readPast(entry.key, before);
     return past === undefined || past.value.equals(entry.value) ? null : past.value;

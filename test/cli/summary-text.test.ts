@@ -170,6 +170,27 @@ describe('edits', () => {
     );
   });
 
+  test.for([
+    ['the log lacks the value that comes back', [], 20],
+    ['all was written within one second', [1], 10],
+  ] as const)('an undo that raises the generation is recognised if %s', async ([, known, edited]) => {
+    const version = (generation: number, step: number, second: number): string =>
+      object(
+        'web',
+        [],
+        { spec: { step } },
+        { generation, managedFields: [{ manager: 'kubectl', time: timeAt(second) }] },
+      );
+    const text = await textOf([
+      ...known.map((generation) => create(10, WEB, version(generation, 1, 10))),
+      put(edited, WEB, version(2, 2, edited)),
+      put(30, WEB, version(3, 1, 10)),
+    ]);
+
+    expect(text).toMatch(/\(back to an earlier value\)\n\n.*\(undone already\)/);
+    expect(text).not.toContain('backup undo');
+  });
+
   test('an edit is found although the log does not have the value before it', async () => {
     expect(await proposed([put(900, WEB, web(0, 2, [0, 100]))])).toHaveLength(1);
   });

@@ -151,7 +151,7 @@ test('a definition loses its condition and its finalizer, and keeps every digit 
   );
 
   expect(unmarkedValue(objectOf(key ?? expect.unreachable(), value), value)?.toString()).toBe(
-    `{"metadata":{"uid":"d"},${spec},"status":{"conditions":[{"type":"Established"}]}}\n`,
+    `{"metadata":{"uid":"d"},${spec},"status":{"conditions":[{"type":"Established"}]}}`,
   );
 });
 

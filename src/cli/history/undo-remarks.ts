@@ -14,6 +14,9 @@ const REMARKS: Readonly<Record<Remark, (count: number) => string>> = {
   encrypted: (count) =>
     `${countOf(count, 'object')} cannot be read, probably because Kubernetes encrypts them. They are copied as they ` +
     'are, and kube-apiserver must still have their key. Their owners and addresses cannot be checked:',
+  oldGeneration: () =>
+    'These are encrypted, so they keep their OLD GENERATION. A controller that has observed it may do nothing until ' +
+    'their spec changes. Afterwards, the work of their controllers must be checked:',
   volumeClaim: () => 'Check the volumes of these PVCs. Erased data does not come back:',
   ownerWasGone: () =>
     'If the garbage collector is still busy with the accident, it takes owners that come back for gone, and ' +
@@ -30,8 +33,8 @@ const REMARKS: Readonly<Record<Remark, (count: number) => string>> = {
   catchesUp: () => 'These may RUN at once, to make up for a run that they have missed:',
 };
 
-/** Work that is repeated is always named in full. */
-const NEVER_CUT: readonly Remark[] = ['runsAgain', 'catchesUp'];
+/** Work that is repeated, or may be left undone, is always named in full. */
+const NEVER_CUT: readonly Remark[] = ['runsAgain', 'catchesUp', 'oldGeneration'];
 
 export function remarkLines({ plan, etcdPrefixes }: PreparedUndo, namesMax: number): string[] {
   return (Object.keys(REMARKS) as Remark[]).flatMap((remark) => {

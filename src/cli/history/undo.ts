@@ -164,6 +164,7 @@ function report(undo: UndoReport, flags: UndoFlags): void {
     const preview = { preview: countsJson(plan.treatments), leftOut: leftOutOf(plan.leftOut, undo, flags) };
     const otherValues = otherValuesJson(undo, flags);
     const runsAgain = plan.remarks.get('runsAgain')?.keys.map(String) ?? [];
+    const oldGeneration = plan.remarks.get('oldGeneration')?.keys.map(String) ?? [];
     const list = listJson(undo);
     const json = {
       to,
@@ -172,6 +173,7 @@ function report(undo: UndoReport, flags: UndoFlags): void {
       ...preview,
       otherValues,
       runsAgain,
+      oldGeneration,
       list,
       result,
     };

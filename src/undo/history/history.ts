@@ -7,6 +7,7 @@ import type { ObjectName } from '../kubernetes/names.ts';
 import { changedKeysIn } from './changed-keys.ts';
 import { etcdPrefixesAt, type HistoryItem, historyOf, type Reading } from './changes.ts';
 import type { PastKeys } from './keys-at.ts';
+import { type ValueVisitor, visitLaterValues } from './later-values.ts';
 import { type Scope, type Selection, selectionOf } from './selection.ts';
 
 /** The keys that a command line selects. */
@@ -41,6 +42,8 @@ export interface PastState extends Pick<History, 'work' | 'signal'> {
   keys(selection: Selection): Promise<PastKeys>;
   /** Is empty without a log. */
   laterChanges(selection: Selection): AsyncIterable<HistoryItem> | Iterable<HistoryItem>;
+  /** Visits the values that the keys got after the revision. A snapshot file has those up to its own. */
+  visitLaterValues(selection: Selection, visit: ValueVisitor): Promise<void>;
 }
 
 export function stateAt(history: History, plan: RestorePlan): PastState {
@@ -52,6 +55,7 @@ export function stateAt(history: History, plan: RestorePlan): PastState {
     keys: (selection) => history.keysAt(plan, selection),
     laterChanges: (selection) =>
       historyOf({ ancestry, after: revision, last: ancestry.head }, selection, history),
+    visitLaterValues: (selection, visit) => visitLaterValues(history, plan, selection, visit),
   };
 }
 

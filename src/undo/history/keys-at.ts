@@ -137,7 +137,8 @@ interface Wanted {
   readonly signal: AbortSignal;
 }
 
-async function readKeys(
+/** Notes every version of the selected keys that was written within `span`. */
+export async function readKeys(
   backend: EtcdBackend,
   { selection, span, signal }: Wanted,
   note: Note,

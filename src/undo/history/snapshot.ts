@@ -8,8 +8,9 @@ import type { RestoreOptions } from '../../backup/restore/restore-options.ts';
 import { parseTarget } from '../../backup/restore/restore-target.ts';
 import { checkedContent, lacksHash } from '../../backup/restore/snapshot-check.ts';
 import { etcdPrefixIn } from '../kubernetes/keys.ts';
+import { entryOf } from './entry.ts';
 import { type FoundScope, type GivenScope, type PastState, resolveScope } from './history.ts';
-import { keysIn } from './keys-at.ts';
+import { keysIn, readKeys } from './keys-at.ts';
 import { selectionOf } from './selection.ts';
 
 /* A snapshot file in place of an archive. It has every revision since etcd's last compaction, but no times. */
@@ -55,6 +56,7 @@ export async function loadSnapshot(
   checkRevision(revision, backend);
 
   const span = { after: 0n, last: revision };
+  const later = { after: revision, last: backend.revision };
   return {
     place,
     revision,
@@ -64,6 +66,13 @@ export async function loadSnapshot(
     keys: async (selection) =>
       await keysIn(backend, { selection, span, signal }, await work.newFile('result')),
     laterChanges: () => [],
+    visitLaterValues: async (selection, visit) => {
+      if (later.last === later.after) return;
+
+      await readKeys(backend, { selection, span: later, signal }, async (key, record) => {
+        if (record !== null) visit(key, entryOf(record).value);
+      });
+    },
   };
 }
 

@@ -1,4 +1,5 @@
 import type { Fields } from './fields.ts';
+import { TEMPLATE_GENERATION } from './generations.ts';
 import type { ObjectKey } from './keys.ts';
 import { hasStatus } from './kinds.ts';
 
@@ -13,8 +14,9 @@ export interface Authorship {
   /** Checksums of the `managedFields` of clients, and of those of Kubernetes and of the status. `0` if there are none. */
   readonly byClients: number;
   readonly bySystem: number;
-  /** The latest time in the `managedFields`, and in those of `bySystem`. */
+  /** The latest time in the `managedFields`, and in those of `byClients` and `bySystem`. */
   readonly writtenMs: number;
+  readonly clientWrittenMs: number;
   readonly systemWrittenMs: number;
   /** `0` for a kind that has none. */
   readonly generation: number;
@@ -22,18 +24,20 @@ export interface Authorship {
 
 const SYSTEM_MANAGER =
   /^(kube-(apiserver|controller-manager|scheduler)|kubelet|k3s|clusterrole-aggregation-controller|api-priority-and-fairness.*)$/;
-/** The controller writes this annotation together with a Deployment's status. */
-const REVISION = 'deployment.kubernetes.io/revision';
+/** The annotations in which Kubernetes counts templates. */
+const COUNTERS = ['deployment.kubernetes.io/revision', TEMPLATE_GENERATION];
 
 export function readAuthorship(object: ObjectKey, stored: Fields): Authorship {
   let content = stored.checksum(0, hasStatus(object) ? ['metadata:1', 'status:3'] : ['metadata:1']);
   for (const label of stored.each('metadata:1.labels:11')) content = label.checksum(content);
   // Annotations are one object in JSON, and a list of pairs in protobuf.
   for (const annotation of stored.each('metadata:1.annotations:12'))
-    if (!annotation.texts('key:1').includes(REVISION)) content = annotation.checksum(content, [REVISION]);
+    if (!COUNTERS.includes(annotation.texts('key:1')[0] ?? ''))
+      content = annotation.checksum(content, COUNTERS);
 
   const generation = Number(stored.texts('metadata:1.generation:7')[0] ?? 0);
-  const found = { content, byClients: 0, bySystem: 0, writtenMs: 0, systemWrittenMs: 0, generation };
+  const times = { writtenMs: 0, clientWrittenMs: 0, systemWrittenMs: 0 };
+  const found = { content, byClients: 0, bySystem: 0, ...times, generation };
   for (const entry of stored.each('metadata:1.managedFields:17')) {
     const timeMs = entry.timeMs('time:4') ?? 0;
     found.writtenMs = Math.max(found.writtenMs, timeMs);
@@ -44,14 +48,21 @@ export function readAuthorship(object: ObjectKey, stored: Fields): Authorship {
     ) {
       found.bySystem = entry.checksum(found.bySystem);
       found.systemWrittenMs = Math.max(found.systemWrittenMs, timeMs);
-    } else found.byClients = entry.checksum(found.byClients);
+    } else {
+      found.byClients = entry.checksum(found.byClients);
+      found.clientWrittenMs = Math.max(found.clientWrittenMs, timeMs);
+    }
   }
   return found;
 }
 
-/** kube-apiserver moves an object's generation and times forward. An undo takes them back. */
+/** kube-apiserver moves an object's generation and times forward. Whoever writes an old value takes them back. */
 export function isOlder(value: Authorship, other: Authorship): boolean {
-  return value.generation === other.generation
-    ? value.writtenMs < other.writtenMs
-    : value.generation < other.generation;
+  if (value.generation < other.generation) return true;
+  return value.writtenMs < other.writtenMs && value.clientWrittenMs <= other.clientWrittenMs;
+}
+
+/** Whether clients have asked for the same in both values, at the same times. */
+export function isRepeated(value: Authorship, other: Authorship): boolean {
+  return value.content === other.content && value.byClients === other.byClients;
 }

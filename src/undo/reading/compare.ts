@@ -2,6 +2,7 @@ import type { UndoClient } from '../../etcd/undo-port.ts';
 import { changeOf, type Entry, type Pair, pairsOf } from '../history/entry.ts';
 import { namedBy } from '../history/selection.ts';
 import { countKey, type KeyCount } from '../key-counts.ts';
+import { withoutGeneration, withTemplateGeneration } from '../kubernetes/generations.ts';
 import type { Step } from '../kubernetes/misfits.ts';
 import { hasOwner, isMarked } from '../kubernetes/objects.ts';
 import { type Reach, type StoredObject, storedObjectOf } from '../kubernetes/stored-objects.ts';
@@ -9,6 +10,7 @@ import { disownedClaim, withPresentStatus } from '../kubernetes/unmarked-value.t
 import type { PlannedWrites } from '../planned-writes.ts';
 import type { Selected } from '../select.ts';
 import { type Choices, isWrite, type Treatment, treatmentOf } from '../treatment.ts';
+import { NextGenerations } from './next-generations.ts';
 import { presentKeys } from './present-keys.ts';
 import type { WantedKeys } from './wanted-keys.ts';
 
@@ -71,6 +73,7 @@ export async function compare({
   };
   const isAlive = leaseCheck(client, state.signal);
   const isNamed = namedBy(scope);
+  const generations = new NextGenerations(state, wanted.selection);
 
   for await (const { key, before, after } of pairsOf(
     wanted.past,
@@ -82,7 +85,7 @@ export async function compare({
 
     let treatment = treatmentOf(pair, choices, etcdPrefixes);
     const difference = treatment === 'same' ? null : readDifference(pair, etcdPrefixes);
-    if (difference === null || changeOf(difference) === null) {
+    if (difference === null || isAsWanted(difference)) {
       countKey(comparison.treatments, 'same', key);
       continue;
     }
@@ -105,7 +108,9 @@ export async function compare({
     }
     if (!isWrite(treatment)) continue;
 
-    const write = await writes.add(key, after?.modRevision ?? 0n, difference.before);
+    let put = difference.before;
+    if (put !== null && difference.wanted?.isReadable) put = await generations.raise(put, after);
+    const write = await writes.add(key, after?.modRevision ?? 0n, put);
     if (hasEnded) countKey(comparison.withoutLease, 'withoutLease', key);
     if (object !== null) {
       comparison.steps.push({ key: object.key, write, wanted: difference.wanted, found: difference.found });
@@ -124,18 +129,28 @@ function readDifference({ key, before, after }: Pair, etcdPrefixes: readonly str
   if (!isObject) return { key, before, after, wanted: null, found: null };
 
   const goesOn = after !== null && found?.isReadable && found.uid === then?.uid && !found.isTerminating;
-  const withStatus = before && goesOn ? withPresentStatus(found, before.value, after.value) : null;
-  const value = withStatus ?? (before && then && disownedClaim(then, before.value));
+  const continued = before && goesOn ? continuedValue(found, before.value, after.value) : null;
+  const value = continued ?? (before && then && disownedClaim(then, before.value));
   if (before === null || value === null) return { key, before, after, wanted: then, found };
 
   const adjusted: Entry = { ...before, value };
   return { key, before: adjusted, after, wanted: storedObjectOf(adjusted, etcdPrefixes), found };
 }
 
+/** Returns `null` unless the past value has to take something over from the present one. */
+function continuedValue(object: StoredObject, past: Buffer, present: Buffer): Buffer | null {
+  return withPresentStatus(object, past, present) ?? withTemplateGeneration(object, past, present);
+}
+
+function isAsWanted({ before, after, wanted }: Difference): boolean {
+  const compared = (entry: Entry | null): Entry | null =>
+    entry && wanted ? { ...entry, value: withoutGeneration(wanted, entry.value) } : entry;
+  return changeOf({ before: compared(before), after: compared(after) }) === null;
+}
+
 /**
  * Whether an object that still exists is better left to its controller. The old status of a ReplicaSet would make its
- * Deployment end the pods that serve too early. An old EndpointSlice has the addresses of pods that are gone, and its
- * controller would wait for ever for the later generation that it has seen.
+ * Deployment end the pods that serve too early. An old EndpointSlice has the addresses of pods that are gone.
  */
 function followsItsOwner({ wanted, found }: Difference, reach: Reach | null): boolean {
   if (found === null || found.uid !== wanted?.uid || isMarked(found)) return false;

@@ -4,7 +4,8 @@ import { isDataError } from '../../backup/recovery/unusable-source.ts';
 import { withHoles } from '../../backup/restore/ancestry.ts';
 import { historyOf } from '../history/changes.ts';
 import type { Selection } from '../history/selection.ts';
-import { objectKeyOf } from '../kubernetes/keys.ts';
+import { withoutGeneration } from '../kubernetes/generations.ts';
+import { type ObjectKey, objectKeyOf } from '../kubernetes/keys.ts';
 import { isMarked, objectOf } from '../kubernetes/objects.ts';
 import { gapProblem, limitProblem, type TracedPeriod, type TraceOptions } from './traced-keys.ts';
 
@@ -20,7 +21,9 @@ interface SecondLives {
   readonly problem: string | null;
 }
 
-export const digestOf = (value: Buffer): string => hash('sha256', value, 'base64');
+export function digestOf(object: ObjectKey | null, value: Buffer): string {
+  return hash('sha256', object === null ? value : withoutGeneration(object, value), 'base64');
+}
 
 /**
  * Finds the keys that were created again after their deletion, by their bytes in Latin-1. An old command must not
@@ -51,7 +54,7 @@ export async function findSecondLives(
 
         const object = objectKeyOf(key, etcdPrefixes);
         if (object !== null && isMarked(objectOf(object, value))) continue;
-        lives.set(name, { revision: item.revision, digest: digestOf(value) });
+        lives.set(name, { revision: item.revision, digest: digestOf(object, value) });
       }
     }
   } catch (error) {

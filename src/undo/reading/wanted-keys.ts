@@ -3,6 +3,7 @@ import { changedKeysIn } from '../history/changed-keys.ts';
 import { revisionsIn } from '../history/changes.ts';
 import { type Entry, pairsOf } from '../history/entry.ts';
 import { type PastKeys, spool } from '../history/keys-at.ts';
+import { COMPARED_REVISIONS_MAX } from '../history/later-values.ts';
 import type { Selection } from '../history/selection.ts';
 import { objectKeyOf } from '../kubernetes/keys.ts';
 import type { UndoRequest } from '../request.ts';
@@ -15,9 +16,6 @@ import { type KeyDeletion, type TracedKeys, type TraceOptions, tracePeriod } fro
 
 /** Nobody misses the short-lived keys that came and went within the period. */
 const EXAMPLES_MAX = 5;
-
-/** How far the log is read beyond what an undo needs, to name keys. So many writes of Kubernetes' take about 80 s. */
-const COMPARED_REVISIONS_MAX = 1_000_000n;
 
 export interface WantedKeys extends Pick<Choices, 'until' | 'deletions'> {
   readonly past: AsyncIterable<Entry>;
@@ -136,7 +134,8 @@ async function keysBeforeDeletion(
       const entry = after ?? before;
       const name = key.toString('latin1');
       const life = secondLives.lives.get(name);
-      if (life !== undefined && life.digest !== digestOf(entry.value)) newer.set(name, life.revision);
+      if (life !== undefined && life.digest !== digestOf(objectKeyOf(key, options.etcdPrefixes), entry.value))
+        newer.set(name, life.revision);
       yield entry;
     }
   }

@@ -1,6 +1,6 @@
 import type { KeyChange, Moment } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
-import { type Authorship, isOlder, readAuthorship } from '../kubernetes/authorship.ts';
+import { type Authorship, isOlder, isRepeated, readAuthorship } from '../kubernetes/authorship.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
 import { findKind, hasStatus } from '../kubernetes/kinds.ts';
 import { hasOwner, isMarked, type KubeObject, readFrom } from '../kubernetes/objects.ts';
@@ -12,6 +12,8 @@ export interface Edit extends Moment {
   readonly change: 'changed' | 'created';
   /** What the write has left, or `null` if that cannot be read. */
   readonly authorship: Authorship | null;
+  /** What it has replaced, or `null` if that is not known. */
+  readonly earlier: Authorship | null;
   /** Set for an edit that was reverted, and for the write that did so. */
   readonly reversal: 'undone' | 'undo' | null;
 }
@@ -53,13 +55,13 @@ export class EditList {
 
     if (change === 'created') {
       if (isListed && !isMadeBySystem(object, authorship))
-        this.#add(life, { object, change, reversal: null }, now);
+        this.#add(life, { object, change, earlier, reversal: null }, now);
     } else if (isEdit(object, earlier, authorship, now)) {
       life.streak = now.atMs - life.editedMs <= STEADY.pauseMs ? life.streak + 1 : 1;
       life.editedMs = now.atMs;
-      const isUndo = earlier !== null && authorship !== null && isOlder(authorship, earlier);
-      if (isUndo) life.edits = life.edits.map((edit) => markIfUndone(edit, authorship));
-      if (isListed) this.#add(life, { object, change: 'changed', reversal: isUndo ? 'undo' : null }, now);
+      const undone = earlier && authorship && afterUndo(life.edits, earlier, authorship);
+      life.edits = undone ?? life.edits;
+      if (isListed) this.#add(life, { object, change: 'changed', earlier, reversal: undone && 'undo' }, now);
     }
   }
 
@@ -88,7 +90,11 @@ export class EditList {
     return [...latest('changed'), ...latest('created')];
   }
 
-  #add(life: Life, write: Pick<Edit, 'object' | 'change' | 'reversal'>, { revision, atMs }: Moment): void {
+  #add(
+    life: Life,
+    write: Pick<Edit, 'object' | 'change' | 'earlier' | 'reversal'>,
+    { revision, atMs }: Moment,
+  ): void {
     this.#edited.delete(life);
     if (life.streak > STEADY.edits) {
       life.edits = [];
@@ -107,10 +113,19 @@ export class EditList {
   }
 }
 
-function markIfUndone(edit: Edit, restored: Authorship): Edit {
-  const isUndone =
-    edit.change === 'changed' && edit.authorship !== null && isOlder(restored, edit.authorship);
-  return isUndone ? { ...edit, reversal: 'undone' } : edit;
+/** Marks the edits that a write takes back. Returns `null` if the write is no undo. */
+function afterUndo(edits: readonly Edit[], present: Authorship, written: Authorship): Edit[] | null {
+  // An undo raises the generation, and the times miss an edit that removes a field or comes within the same second.
+  const first = edits.findLastIndex(
+    ({ earlier, reversal }) => reversal === null && earlier !== null && isRepeated(written, earlier),
+  );
+  if (first < 0 && !isOlder(written, present)) return null;
+
+  return edits.map((edit, index) => {
+    const isUndone =
+      first < 0 ? edit.authorship !== null && isOlder(written, edit.authorship) : index >= first;
+    return isUndone && edit.change === 'changed' ? { ...edit, reversal: 'undone' } : edit;
+  });
 }
 
 /** Kubernetes binds a pod without a trace in its `managedFields`, and hardly anything else in a pod can be changed. */

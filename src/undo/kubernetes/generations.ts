@@ -1,0 +1,115 @@
+import { laterOf } from '../../backup/backend/revision-key.ts';
+import { encodeFields } from '../../etcd/protobuf.ts';
+import { type Edit, editValue, isProtobuf, remove, replace } from './edit-value.ts';
+import { Fields } from './fields.ts';
+import type { ObjectKey } from './keys.ts';
+import { hasStatus } from './kinds.ts';
+import { readFrom } from './objects.ts';
+import { CLAIMS, NODES, SERVICES, VOLUMES } from './types.ts';
+
+/*
+ * Many controllers skip an object whose generation they have observed already, or remember what they found for it. So
+ * what an undo writes gets a generation that the object has never had (rule D6).
+ */
+
+const GENERATION = 'metadata:1.generation:7';
+/** A DaemonSet takes a pod that has this number for up to date, whatever its template. */
+export const TEMPLATE_GENERATION = 'deprecated.daemonset.template.generation';
+
+/** The number of `observedGeneration` in the protobuf of a status. */
+const OBSERVED_FIELDS: ReadonlyMap<string, number> = new Map([
+  ['controllers', 3],
+  ['daemonsets', 5],
+  ['deployments', 1],
+  ['horizontalpodautoscalers', 1],
+  ['poddisruptionbudgets', 1],
+  ['replicasets', 3],
+  ['statefulsets', 1],
+]);
+
+/** These have a status, but no generation. */
+const UNCOUNTED = ['namespaces', NODES, SERVICES, CLAIMS, VOLUMES, 'resourcequotas'];
+
+/** Judges by the kind, for an object that cannot be read. */
+export function mayHaveGeneration(object: ObjectKey): boolean {
+  return hasStatus(object) && !UNCOUNTED.includes(object.resource);
+}
+
+/** Returns 0 if the object has none, or cannot be read. */
+export function generationOf(value: Buffer): bigint {
+  return countIn(readFrom(value, (stored) => stored.texts(GENERATION)[0]));
+}
+
+/** Gives an object a generation above its own and above `highest`. One that has none gets none. */
+export function withNextGeneration(value: Buffer, highest: bigint): Buffer {
+  const own = generationOf(value);
+  if (own === 0n) return value;
+
+  return editValue(value, [replace(GENERATION, [laterOf(own, highest) + 1n])]) ?? value;
+}
+
+/** What is compared of an object. It lacks the generation, and what a controller writes just to acknowledge one. */
+export function withoutGeneration({ resource }: ObjectKey, value: Buffer): Buffer {
+  if (generationOf(value) === 0n) return value;
+
+  const number = OBSERVED_FIELDS.get(resource);
+  const edits = [
+    remove(GENERATION),
+    remove(`status:3.observedGeneration${number === undefined ? '' : `:${number}`}`),
+    remove('status.conditions.observedGeneration'),
+    remove('metadata:1.managedFields:17.time:4'),
+  ];
+  return readFrom(value, () => editValue(value, edits)) ?? value;
+}
+
+/**
+ * Counts a DaemonSet's templates as kube-apiserver would if `past` replaced `present`. With its old number, a later
+ * template would get a number that pods already have, and would not be rolled out. Returns `null` for any other kind.
+ */
+export function withTemplateGeneration(
+  { resource }: ObjectKey,
+  past: Buffer,
+  present: Buffer,
+): Buffer | null {
+  if (resource !== 'daemonsets') return null;
+
+  const then = readFrom(past, readTemplate);
+  const now = readFrom(present, readTemplate);
+  if (!then?.generation || !now?.generation) return null;
+
+  const generation = then.sum === now.sum ? now.generation : laterOf(then.generation, now.generation) + 1n;
+  return editValue(past, [annotationEdit(past, String(generation))]);
+}
+
+function readTemplate(set: Fields): { readonly sum: number | undefined; readonly generation: bigint } {
+  // Annotations are one object in JSON, and a list of pairs in protobuf.
+  const [generation] = set
+    .each('metadata:1.annotations:12')
+    .flatMap((each) => (isTemplatePair(each) ? each.texts('value:2') : each.nodesAt(TEMPLATE_GENERATION)));
+  return { sum: set.each('spec:2.template:2')[0]?.checksum(0), generation: countIn(generation) };
+}
+
+function annotationEdit(value: Buffer, text: string): Edit {
+  const path = ['metadata:1', 'annotations:12'];
+  if (!isProtobuf(value))
+    return { path: [...path, TEMPLATE_GENERATION], isList: false, change: () => [text] };
+
+  const pair = encodeFields([
+    [1, TEMPLATE_GENERATION],
+    [2, text],
+  ]);
+  return {
+    path,
+    isList: true,
+    change: (pairs) => pairs.map((each) => (isTemplatePair(new Fields(each)) ? pair : each)),
+  };
+}
+
+function isTemplatePair(annotation: Fields): boolean {
+  return annotation.texts('key:1').includes(TEMPLATE_GENERATION);
+}
+
+/** Returns 0 for anything but a number that Kubernetes could have counted to. */
+function countIn(text: unknown): bigint {
+  return typeof text === 'string' && /^\d{1,15}$/.test(text) ? BigInt(text) : 0n;
+}
