@@ -108,6 +108,36 @@ describe.for(restorableBinaries())('a data file for etcd $version.text', (binary
     expect((await observe(again.etcd3).finally(again.stop)).revision).toBeGreaterThan(raised.revision);
   });
 
+  test('keeps only the leases that hold a key if writes may be lost, and otherwise all', async () => {
+    const etcd = await startLoneEtcd(binary, await mkdtemp(join(directory, 'leases-')));
+    let disk: Buffer;
+    try {
+      for (const ID of [1, 2, 3, 4, 5, 6]) await etcd.etcd3.leaseClient.leaseGrant({ ID, TTL: 600 });
+      await etcd.etcd3.put('held').value('').lease(1);
+      await etcd.etcd3.put('released').value('').lease(2);
+      await etcd.etcd3.delete().key('released');
+      await etcd.etcd3.put('handed-over').value('').lease(3);
+      await etcd.etcd3.put('handed-over').value('').lease(4);
+      await etcd.etcd3.put('made-lasting').value('').lease(5);
+      await etcd.etcd3.put('made-lasting').value('');
+      disk = await etcd.snapshot();
+    } finally {
+      await etcd.stop();
+    }
+
+    for (const [raise, expected] of [
+      [{ raiseAbove: '0' }, ['1', '4']],
+      [{}, ['1', '2', '3', '4', '5', '6']],
+    ] as const) {
+      const salvaged = { 'whole-log': disk, committed: disk };
+      const built = await buildInMemory({ kind: 'disk', addArchive: false }, { salvaged, ...raise });
+      await run(built, async ({ etcd3 }) => {
+        const { leases } = await etcd3.leaseClient.leaseLeases();
+        expect(leases.map(({ ID }) => ID).toSorted()).toEqual(expected);
+      });
+    }
+  });
+
   test('can be raised repeatedly, and its hashes stay comparable', async () => {
     let disk = backends.at(-1) ?? expect.fail('there is no full backup');
     for (let round = 0; round < 3; round += 1) {

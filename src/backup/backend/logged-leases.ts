@@ -85,7 +85,7 @@ export class LoggedLeases {
   }
 }
 
-async function* storedLeases(
+export async function* storedLeases(
   full: EtcdBackend,
 ): AsyncGenerator<{ readonly key: Buffer; readonly value: Buffer }, undefined, undefined> {
   const bucket = await full.database.root.bucket(BUCKETS.lease);
@@ -102,7 +102,7 @@ const leaseValue = (id: bigint, ttlSeconds: bigint): Uint8Array =>
     [2, ttlSeconds],
   ]);
 
-function leaseKey(id: bigint): Buffer {
+export function leaseKey(id: bigint): Buffer {
   const key = Buffer.allocUnsafe(8);
   key.writeBigUInt64BE(BigInt.asUintN(64, id));
   return key;

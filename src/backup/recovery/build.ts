@@ -28,6 +28,7 @@ export async function buildDataFile(
     const { revision, isAuthEnabled } = data.copy.backend;
     const reached = laterOf(revision, data.reachedRevision ?? 0n);
     const raiseTo = raiseAbove === null ? null : laterOf(reached, BigInt(raiseAbove)) + REVISION_BUMP;
+    if (raiseTo !== null) await data.copy.dropKeylessLeases();
     await data.copy.detach(raiseTo);
     const { sha256, sizeBytes } = await data.copy.seal(ports.readBack);
     if (sizeBytes >= LONG_SCAN_BYTES && data.archiveRevision !== null && data.provenRevision !== revision)

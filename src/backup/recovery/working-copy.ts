@@ -3,6 +3,7 @@ import { BUCKETS, type EtcdBackend, openBackend, type ScannedBackend } from '../
 import { checkStructure } from '../backend/check-structure.ts';
 import { dropMembersAndAlarms } from '../backend/copy-buckets.ts';
 import { type HashKv, hashKv } from '../backend/hash-kv.ts';
+import { writeHeldLeases } from '../backend/held-leases.ts';
 import { keyOf } from '../backend/key-value.ts';
 import { checkRevisionKey, revisionOf } from '../backend/revision-key.ts';
 import { sealSnapshot } from '../backend/snapshot-file.ts';
@@ -144,6 +145,11 @@ export class WorkingCopy {
     if (this.#freePages === null) this.#freePages = await checkStructure(backend, compute);
     else await compute(backend);
     return hash;
+  }
+
+  async dropKeylessLeases(): Promise<void> {
+    const backend = await openBackend(tracked(this.#file, 'checking the leases', this.#job));
+    await this.#edit((writer) => writeHeldLeases(writer, backend));
   }
 
   /** Drops the members and the alarms, and optionally raises the revision. */
