@@ -10,6 +10,8 @@ export class ArchiveError extends CodedError<
   | 'missing'
   /** The store contains an archive with a different ID than expected. */
   | 'other-archive'
+  /** A copy has writes that its original lacks, or has other writes under the same revisions. */
+  | 'other-history'
   /** The archive belongs to another cluster or framework. */
   | 'other-owner'
   /** A newer scheduler has taken over the archive, so this scheduler must stop writing. */

@@ -31,12 +31,42 @@ export class FollowerMemory {
     return this.#state.foreignArchiveId === id;
   }
 
-  async noteOpened({ id }: Identified): Promise<void> {
+  /** Whether this follower has had to do with the archive before, in any location (rule F7). */
+  knows({ id }: Identified): boolean {
+    return this.#state.archive?.id === id || this.#state.followed?.archiveId === id;
+  }
+
+  isOwn(archive: Identified): boolean {
+    return this.knows(archive) && !this.isForeign(archive);
+  }
+
+  get isCopyCompared(): boolean {
+    return this.#state.copyUncheckedSince === undefined;
+  }
+
+  /** Must wait until the archive is known not to be that of a cluster with another ID. */
+  async noteOwn({ id }: Identified): Promise<void> {
     if (id === this.knownArchive?.id) return;
 
     const state = { ...this.#state, archive: { id, place: this.#options.access.location } };
     await this.#options.saveState(state);
     this.#state = state;
+  }
+
+  /** The second location may have the backups of a host that was rebuilt. */
+  async noteFirstEpoch(archive: Identified): Promise<void> {
+    await this.noteOwn(archive);
+    if (this.#options.access.copy !== undefined) await this.#remember({ copyUncheckedSince: 'creation' });
+  }
+
+  async noteWriting(archive: Identified, epoch: number): Promise<void> {
+    await this.noteFollowed(archive, epoch);
+    if (this.#options.access.copy !== undefined && this.isCopyCompared)
+      await this.#remember({ copyUncheckedSince: 'claim' });
+  }
+
+  async noteCopyCompared(): Promise<void> {
+    if (!this.isCopyCompared) await this.#remember({ copyUncheckedSince: undefined });
   }
 
   async noteFollowed(archive: Identified, epoch: number): Promise<void> {

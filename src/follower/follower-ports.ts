@@ -10,12 +10,14 @@ import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 export interface FollowerState {
   /** A UUID. A follower that finds it in the log's last segment was the writer, and goes on at once. */
   readonly id: string;
-  /** The archive that it has last opened. An empty mount point is then not taken for a new location. */
+  /** The archive that it has last followed. An empty mount point is then not taken for a new location. */
   readonly archive: { readonly id: string; readonly place: string } | null;
   /** The last epoch whose history its etcd was seen to have (rule F7). */
   readonly followed?: { readonly archiveId: string; readonly epoch: number } | undefined;
   /** The archive in which it has found another cluster's living writer (rule F7). */
   readonly foreignArchiveId?: string | undefined;
+  /** Set while the second location has not been compared since the follower created the archive, or began to write. */
+  readonly copyUncheckedSince?: 'creation' | 'claim' | undefined;
 }
 
 export interface FollowerOptions extends FollowedClusterOptions {
@@ -49,7 +51,7 @@ export interface FollowerFacts {
 export class FollowError extends CodedError<
   /** A scheduler has written the archive, or its newest epoch. */
   | 'scheduler-archive'
-  /** A follower was seen to archive a cluster with another ID there. Each cluster needs its own archive. */
+  /** A cluster with another ID is archived there. Each cluster needs its own archive. */
   | 'follows-other-cluster'
   /** A follower was seen to archive another history there. This one keeps running, and is not healthy. */
   | 'other-history'

@@ -8,11 +8,12 @@ import {
   isUncheckedGap,
 } from '../backup/follow/follower-names.ts';
 import { command, commandName, sentences, withMessageFields } from '../base/message.ts';
+import { quote } from '../base/shell-quote.ts';
 import { archiveWarningsOf } from '../framework/view/archive-warnings.ts';
 import { formatWarningsOf } from '../framework/view/format-warnings.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { FollowerStatus } from '../protocol/api/follower-status.ts';
-import type { FollowerView } from '../protocol/api/follower-view.ts';
+import type { EndPin, FollowerView } from '../protocol/api/follower-view.ts';
 
 /** The view of a follower that is not the writer. */
 export const NOTHING_ARCHIVED: Omit<PublishedArchive, 'place' | 'id' | 'state' | 'problem'> = {
@@ -28,6 +29,12 @@ export const NOTHING_ARCHIVED: Omit<PublishedArchive, 'place' | 'id' | 'state' |
   lastVerification: null,
   gaps: [],
 };
+
+/** The second location's pin stands for both until it is removed, because the first's lacks the last writes. */
+export function viewEndPins(first: readonly EndPin[], second: readonly EndPin[]): EndPin[] {
+  const complete = first.filter(({ epoch }) => !second.some((pin) => pin.epoch === epoch));
+  return [...complete.map(({ name, epoch, atMs }) => ({ name, epoch, atMs })), ...second];
+}
 
 /** An operator may have chosen such a location, as for a trial, so these do not make `backup status` fail. */
 const CHOSEN_RISKS: ReadonlySet<Finding['code']> = new Set(['backups-on-own-disk', 'backups-share-disk']);
@@ -85,12 +92,16 @@ function placeWarnings(view: FollowerView): readonly Finding[] {
 
 function pinWarnings({ endPins }: FollowerView): readonly Finding[] {
   return endPins.map((pin) => {
-    const restore = commandName('restore', `--to pin:${pin.name}`);
-    const unpin = command('backup unpin', pin.name);
+    const { name, place } = pin;
+    const location = place === undefined ? '' : ` --archive ${quote(place)}`;
+    const restore = commandName('restore', `--to pin:${name}${location}`);
+    const unpin =
+      place === undefined ? command('backup unpin', name) : commandName('backup unpin', `${name}${location}`);
+    const where = place === undefined ? '' : ` in ${place}, which has the only copy of its last writes`;
 
     return {
       code: 'history-ended',
-      message: sentences`${describeEndPin(pin)}. If that was an accident, get the data back with ${restore}. Once you do not need it, run ${unpin}`,
+      message: sentences`${describeEndPin(pin)}${where}. If that was an accident, get the data back with ${restore}. Once you do not need it, run ${unpin}`,
     };
   });
 }

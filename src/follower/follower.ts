@@ -37,7 +37,7 @@ import {
   type FollowerFacts,
   type FollowerOptions,
 } from './follower-ports.ts';
-import { NOTHING_ARCHIVED } from './follower-status.ts';
+import { NOTHING_ARCHIVED, viewEndPins } from './follower-status.ts';
 import { LeftSpool } from './left-spool.ts';
 import { setAsideStaleSpool } from './stale-spool.ts';
 import { StandbyCheck } from './standby-check.ts';
@@ -91,7 +91,7 @@ export class Follower {
     };
     this.#memory = new FollowerMemory(options);
     this.#standbyCheck = new StandbyCheck(this.#context, this.#memory);
-    this.#spool = new LeftSpool(this.#context);
+    this.#spool = new LeftSpool(this.#context, this.#memory);
   }
 
   /** Follows until `signal` aborts. Rejects only at the start, if the location is not one for this follower. */
@@ -134,7 +134,7 @@ export class Follower {
       endpoints: cluster.view(),
       archive: session?.view() ?? this.#viewWithoutSession(),
       ...(isStandby && { writer: this.#standbyCheck.view() }),
-      endPins: this.#endPins.map(({ name, epoch, atMs }) => ({ name, epoch, atMs })),
+      endPins: viewEndPins(this.#endPins, session?.copyPins ?? []),
       usersProblem: session?.usersProblem ?? null,
       isTooLargeToHash: cluster.isTooLargeToHash,
     };
@@ -227,13 +227,11 @@ export class Follower {
     const { access, cluster } = this.#context;
     const store = await access.open(signal);
 
-    let archive = await openFollowedArchive(store, this.#memory.knownArchive, signal);
-    if (archive === null) {
-      await this.#awaitCluster(() => cluster.present, signal);
-      archive = await createFollowedArchive(this.#context, store, signal);
-    }
+    const found = await openFollowedArchive(store, this.#memory.knownArchive, signal);
+    if (found === null) await this.#awaitCluster(() => cluster.present, signal);
+    const archive = found ?? (await createFollowedArchive(this.#context, store, signal));
 
-    await this.#memory.noteOpened(archive);
+    if (found === null || this.#memory.knows(found)) await this.#memory.noteOwn(archive);
     return archive;
   }
 
@@ -256,7 +254,7 @@ export class Follower {
 
   /** Rules F4 and F7. It resolves with `false` at each sign of another writer, so a standby calls it again and again. */
   async #mayTakeOver(archive: Archive, newest: NewestEpoch, signal: AbortSignal): Promise<boolean> {
-    if (this.#isLastWriter(newest) && !this.#memory.isForeign(archive)) return true;
+    if (this.#isLastWriter(newest) && this.#memory.isOwn(archive)) return true;
 
     await this.#spool.settle(archive, newest.epoch.document.epoch, signal);
     const before = await this.#standbyCheck.beforeWatch(archive, newest, signal);
@@ -314,13 +312,10 @@ export class Follower {
   async #beginEpoch(archive: Archive, epoch: number, atMs: number, signal: AbortSignal): Promise<Claim> {
     const { cluster } = this.#context;
     const present = await this.#awaitCluster(() => cluster.present, signal);
+    if (epoch === 1) await this.#memory.noteFirstEpoch(archive);
 
-    const claim = await beginNextEpoch(
-      this.#context,
-      archive,
-      { epoch, clusterId: present.clusterId, atMs },
-      signal,
-    );
+    const next = { epoch, clusterId: present.clusterId, atMs };
+    const claim = await beginNextEpoch(this.#context, archive, next, signal);
     this.#epoch = epoch;
 
     cluster.expect(present);
@@ -347,14 +342,14 @@ export class Follower {
     const { cluster, clock } = this.#context;
     const { epoch } = claim.epoch.document;
     await storePosition(this.#context, claim, signal);
-    await this.#memory.noteFollowed(claim.archive, epoch);
+    await this.#memory.noteWriting(claim.archive, epoch);
     this.#hasStarted = true;
     this.#standbyCheck.hasRival = false;
     this.#standbyCheck.isInDoubt = false;
     this.#show('starting', null);
 
     const startMs = clock.monotonicMs();
-    this.#session = new WriterSession(this.#context, claim, (pins) => {
+    this.#session = new WriterSession(this.#context, claim, this.#memory, (pins) => {
       this.#endPins = pins;
     });
     const reason = await this.#session.run(signal);

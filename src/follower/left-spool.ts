@@ -15,6 +15,7 @@ import { ownEpochsOf } from '../framework/archiving/takeover.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import { fenceLog } from './claim.ts';
 import { findNewestEpoch, type NewestEpoch } from './followed-archive.ts';
+import type { FollowerMemory } from './follower-memory.ts';
 import type { FollowerContext } from './follower-ports.ts';
 import { setAsideStaleSpool } from './stale-spool.ts';
 
@@ -24,6 +25,7 @@ const CALL_MS_MAX = 30_000;
 /** What an earlier writer has left in this host's spool, while no archiver looks after it (rule F8). */
 export class LeftSpool {
   readonly #context: FollowerContext;
+  readonly #memory: FollowerMemory;
   /** The spool may hold a gigabyte, so it is read again only after a change. */
   #files: readonly FoundFile[] = [];
   #isCurrent = false;
@@ -32,8 +34,9 @@ export class LeftSpool {
   #settled = { tries: 0, againAtMs: 0 };
   #copying: AbortController | null = null;
 
-  constructor(context: FollowerContext) {
+  constructor(context: FollowerContext, memory: FollowerMemory) {
     this.#context = context;
+    this.#memory = memory;
   }
 
   /** The age of its oldest revision. */
@@ -123,6 +126,8 @@ export class LeftSpool {
   /** Adds to the second location's log in the background, for as long as the first cannot take the spool. */
   offerToCopy(signal: AbortSignal): void {
     if (this.#files.length === 0 || this.#copying !== null) return;
+    // The spool may begin just where another history ends in the copy (rule F2).
+    if (!this.#memory.isCopyCompared) return;
 
     this.#copying = new AbortController();
     void this.#storeInCopy(AbortSignal.any([signal, this.#copying.signal]))

@@ -23,6 +23,16 @@ export function splitClusterError({ archive, evidence }: Conflict): FollowError 
   });
 }
 
+/** For a follower without state. It would come to this again at each start, so nothing is remembered. */
+export function otherClusterError({ archive, epoch, clusterId }: Conflict): FollowError {
+  const { epoch: number, clusterId: theirs } = epoch.document;
+  const message = `${archive.store.place} has the backups of cluster ${theirs}, but these endpoints belong to cluster ${clusterId}`;
+
+  return new FollowError('follows-other-cluster', message, {
+    hint: sentences`Use a separate ${option('--archive')} for each cluster. If this etcd was restored from those backups, or is to replace that cluster, stop that follower if it still runs, and restart this one with ${option('--take-over-epoch', String(number))}.`,
+  });
+}
+
 /** This refusal is remembered. */
 export function foreignArchiveError(conflict: Conflict): FollowError {
   const { archive, epoch, clusterId, followedEpoch, evidence } = conflict;

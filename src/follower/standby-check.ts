@@ -11,7 +11,7 @@ import type { OtherWriter } from '../protocol/api/follower-view.ts';
 import { findNewestEpoch, type NewestEpoch } from './followed-archive.ts';
 import type { FollowerMemory } from './follower-memory.ts';
 import { FollowError, type FollowerContext } from './follower-ports.ts';
-import { type Conflict, foreignArchiveError, splitClusterError } from './refusals.ts';
+import { type Conflict, foreignArchiveError, otherClusterError, splitClusterError } from './refusals.ts';
 
 /** The archive's end, as it was last read. */
 interface Reading {
@@ -69,15 +69,24 @@ export class StandbyCheck {
 
   /**
    * Resolves with `null` if etcd does not answer. Rejects with a {@link FollowError} if the archive is remembered as
-   * another cluster's.
+   * another cluster's, or is new to this follower and has another cluster ID.
    */
   async beforeWatch(archive: Archive, newest: NewestEpoch, signal: AbortSignal): Promise<Comparison | null> {
     const comparison = await this.#compare(archive, newest, signal);
-    if (comparison === null || !isRefused(this.#context, this.#memory, archive, newest)) return comparison;
+    if (comparison === null) return null;
 
     const { verdict } = comparison;
+    const { epoch, clusterId } = newest.epoch.document;
     const evidence = verdict.kind === 'other' ? verdict.reason : 'its history has differed before';
-    throw foreignArchiveError(this.#describeConflict(archive, comparison, evidence));
+    const conflict = this.#describeConflict(archive, comparison, evidence);
+
+    if (this.#context.access.takesOverEpoch !== epoch) {
+      if (this.#memory.isForeign(archive)) throw foreignArchiveError(conflict);
+      if (!this.#memory.knows(archive) && conflict.clusterId !== clusterId) throw otherClusterError(conflict);
+    }
+
+    await this.#memory.noteOwn(archive);
+    return comparison;
   }
 
   /**
@@ -165,15 +174,6 @@ export class StandbyCheck {
     const followedEpoch = this.#memory.followedEpoch(archive);
     return { archive, epoch: newest.epoch, clusterId, followedEpoch, evidence };
   }
-}
-
-function isRefused(
-  { access }: FollowerContext,
-  memory: FollowerMemory,
-  archive: Archive,
-  { epoch }: NewestEpoch,
-): boolean {
-  return memory.isForeign(archive) && access.takesOverEpoch !== epoch.document.epoch;
 }
 
 /**

@@ -10,8 +10,11 @@ import type { ClusterFacts } from '../framework/archiving/host.ts';
 import { SIGN_MS } from '../framework/archiving/life-keeper.ts';
 import { Upkeep } from '../framework/archiving/upkeep.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
+import type { EndPin } from '../protocol/api/follower-view.ts';
 import { type Claim, storePosition } from './claim.ts';
+import { CopyWatch } from './copy-watch.ts';
 import { createFollowerHost } from './follower-host.ts';
+import type { FollowerMemory } from './follower-memory.ts';
 import type { FollowerContext } from './follower-ports.ts';
 
 const PASS_MS = 1_000;
@@ -27,16 +30,32 @@ export class WriterSession {
   readonly #context: FollowerContext;
   readonly #claim: Claim;
   readonly #onPins: (pins: readonly Pin[]) => void;
+  readonly #copyWatch: CopyWatch | undefined;
   #isReplaced = false;
   /** Why the last renewal of the Raft position has failed. */
   #storeProblem: string | null = null;
 
-  constructor(context: FollowerContext, claim: Claim, onPins: (pins: readonly Pin[]) => void) {
+  constructor(
+    context: FollowerContext,
+    claim: Claim,
+    memory: FollowerMemory,
+    onPins: (pins: readonly Pin[]) => void,
+  ) {
     this.#context = context;
     this.#claim = claim;
     this.#onPins = onPins;
 
-    const access = { ...context.access, connect: this.#connect, retain: this.#retain };
+    const { copy } = context.access;
+    const hasFailed = (): boolean => (this.upkeep.copy?.halted ?? null) !== null;
+    const onCompared = (): Promise<void> => memory.noteCopyCompared();
+    this.#copyWatch = copy && new CopyWatch({ context, claim, copy, hasFailed, onCompared });
+
+    const access = {
+      ...context.access,
+      connect: this.#connect,
+      retain: this.#retain,
+      copy: copy && { ...copy, retain: this.#retainCopy },
+    };
     const checked = { ...context, access };
     this.upkeep = new Upkeep(checked, createFollowerHost(checked, claim));
   }
@@ -46,16 +65,20 @@ export class WriterSession {
    * with the evidence.
    */
   async run(signal: AbortSignal): Promise<string | null> {
-    const { cluster, clock, report } = this.#context;
+    const { clock, report } = this.#context;
     const stop = new AbortController();
-    const running = Promise.all([this.upkeep.run(stop.signal), this.#keepRenewing(stop.signal)]);
+    const running = Promise.all([
+      this.upkeep.run(stop.signal),
+      this.#keepRenewing(stop.signal),
+      this.#copyWatch?.run(stop.signal),
+    ]);
 
-    while (!signal.aborted && !this.#isFenced && cluster.divergence === null) {
+    while (!signal.aborted && !this.#isFenced && this.#divergence === null) {
       this.#addPass(this.#isWatching ? 'living' : null);
       await clock.sleep(PASS_MS, signal);
     }
 
-    const { divergence } = cluster;
+    const divergence = this.#divergence;
     if (this.#isFenced) report('this follower becomes a standby', 'another follower has taken over');
     else if (signal.aborted) await this.#resign();
 
@@ -70,6 +93,16 @@ export class WriterSession {
     if (view.state !== 'following' || this.#storeProblem === null) return view;
 
     return { ...view, state: 'away', problem: this.#storeProblem };
+  }
+
+  /** The end pins that keep writes which only the second location has. */
+  get copyPins(): readonly EndPin[] {
+    const place = this.#context.access.copy?.location;
+    return (this.#copyWatch?.ownPins ?? []).map(({ name, epoch, atMs }) => ({ name, epoch, atMs, place }));
+  }
+
+  get #divergence(): string | null {
+    return this.#context.cluster.divergence ?? this.#copyWatch?.contradiction ?? null;
   }
 
   get #isFenced(): boolean {
@@ -176,5 +209,10 @@ export class WriterSession {
       signal,
     );
     await retain?.(archive, confirmedMs, signal);
+  };
+
+  readonly #retainCopy: ArchiveAccess['retain'] = async (copy, confirmedMs, signal) => {
+    await this.#copyWatch?.pinOwnEnds(copy, signal);
+    await this.#context.access.copy?.retain?.(copy, confirmedMs, signal);
   };
 }

@@ -1,10 +1,14 @@
+import { hasCode } from '../../base/errors.ts';
 import { isDamage } from '../errors.ts';
+import { endPinName, isFollowed } from '../follow/follower-names.ts';
 import { type Epoch, scanEpochs } from '../log/archive.ts';
 import { findBounds } from '../log/log-search.ts';
 import { putReport, readReports } from '../log/recovery-reports.ts';
+import type { Pin } from '../log/stored-retention.ts';
 import { copyKeys } from './copy-keys.ts';
 import { copyPinned, copyRetention } from './copy-retention.ts';
 import { type CopierOptions, EpochCopier } from './epoch-copier.ts';
+import { compareEpoch, type Relation } from './epoch-relation.ts';
 
 /**
  * Brings a copy of an archive up to date. It writes in an order in which the original could have been written, and
@@ -16,6 +20,8 @@ export class Copier {
   readonly #reports = new Set<string>();
   /** The pins whose backups have been looked for in the copy. */
   readonly #pins = new Set<string>();
+  /** Of the epochs that have ended or have a pin, as this copier has first found them. */
+  readonly #relations = new Map<number, Relation>();
   /** The newest epoch, or `null` until the first call has reached one. */
   current: EpochCopier | null = null;
 
@@ -32,7 +38,7 @@ export class Copier {
     const problem = skipsKeys ? null : await copyKeys({ from: from.store, to: to.store }, signal);
     if (problem !== null) onDamage(problem);
     // First, so that a pruning of the copy cannot take what is being copied.
-    const pins = await copyRetention(this.#options, signal);
+    const pins = await copyRetention(this.#options, (pin) => this.#takesPin(pin), signal);
     const { sound, damaged } = await scanEpochs(from, signal);
     for (const { error } of damaged) onDamage(error.message);
     // An epoch is copied to its end before the next begins. So earlier ones are complete, or were pruned from the copy.
@@ -42,11 +48,16 @@ export class Copier {
     for (const epoch of sound) {
       const number = epoch.document.epoch;
       if (number < (reached?.document.epoch ?? 0)) continue;
+
+      const hasEnded = epoch !== sound.at(-1);
+      // A follower's epoch inherits nothing, so the copy keeps its own history of this one, and goes on with the next.
+      if (hasEnded && isFollowed(from) && (await this.#compare(number)) === 'other') continue;
+
       if (this.current?.epoch.document.epoch !== number) {
         await this.close();
         this.current = await EpochCopier.open(this.#options, epoch, signal);
       }
-      await this.current.copyAll(epoch !== sound.at(-1));
+      await this.current.copyAll(hasEnded);
     }
     for (const pin of pins) {
       const epoch = sound.find(({ document }) => document.epoch === pin.epoch);
@@ -62,6 +73,20 @@ export class Copier {
     await this.current?.close();
   }
 
+  async #compare(epoch: number): Promise<Relation> {
+    const relation = this.#relations.get(epoch) ?? (await compareEpoch(this.#options, epoch, this.#signal));
+    this.#relations.set(epoch, relation);
+    return relation;
+  }
+
+  /** The backup of another history must not join the copy's log, and a copy that goes further has another end to pin. */
+  async #takesPin({ name, epoch }: Pin): Promise<boolean> {
+    const relation = await this.#compare(epoch);
+    const isEndPin = isFollowed(this.#options.from) && name === endPinName(epoch);
+
+    return relation !== 'other' && !(relation === 'ahead' && isEndPin);
+  }
+
   /** A scheduler whose archive is away begins the next epoch in the copy, which may lack the end of the one before. */
   async #finishLog(ended: Epoch | undefined): Promise<void> {
     const { to } = this.#options;
@@ -74,8 +99,8 @@ export class Copier {
       const copier = await EpochCopier.open(this.#options, ended, this.#signal);
       await copier.copyLog({ stopsAtGap: false }).finally(() => copier.close());
     } catch (error) {
-      // Damage in an old epoch must not keep the present from being copied.
-      if (!isDamage(error)) throw error;
+      // What is wrong with an old epoch must not keep the present from being copied.
+      if (!isDamage(error) && !hasCode(error, 'other-history')) throw error;
     }
   }
 

@@ -16,6 +16,7 @@ import { beginCopiedEpoch, type CopierOptions, copyAndReport } from './epoch-cop
 /** Makes the copy keep at least what the original keeps, and returns the pins that came from there. */
 export async function copyRetention(
   { from, to, onDamage, onCopyDamage = onDamage, policy }: CopierOptions,
+  takesPin: (pin: Pin) => Promise<boolean>,
   signal: AbortSignal,
 ): Promise<readonly Pin[]> {
   let report = onDamage;
@@ -24,8 +25,15 @@ export async function copyRetention(
     if (theirs.version === 0) return [];
 
     report = onCopyDamage;
-    const { pins } = await changeRetention(to, (ours) => merged(ours, theirs, policy), signal);
-    return pins.filter((pin) => hasPin(theirs.pins, pin));
+    const taken: Pin[] = [];
+    for (const pin of theirs.pins) if (await takesPin(pin)) taken.push(pin);
+
+    const { pins } = await changeRetention(
+      to,
+      (ours) => merged(ours, { ...theirs, pins: taken }, policy),
+      signal,
+    );
+    return pins.filter((pin) => hasPin(taken, pin));
   } catch (error) {
     // The backups must be copied all the same.
     if (!isDamage(error)) throw error;

@@ -13,7 +13,9 @@ import type { RetentionPolicy } from '../upkeep/retention-policy.ts';
 import type { VerifyProgress } from '../upkeep/verify.ts';
 import { CopiedLog } from './copied-log.ts';
 import { copyFull } from './copy-full.ts';
-import { LogEntries } from './log-entries.ts';
+import { compareEpoch, type Relation } from './epoch-relation.ts';
+import { LogEntries, type PlacedEntry } from './log-entries.ts';
+import { refuseOtherWrites } from './open-copy.ts';
 
 export interface CopierOptions {
   readonly from: Archive;
@@ -53,6 +55,8 @@ export class EpochCopier {
   #reached = 0n;
   /** The full backups that the copy has, but cannot read. They must not hold up later ones. */
   #unread: readonly string[] = [];
+  /** `null` until the two ends have been compared. Nothing is copied before that (rule F2). */
+  #relation: Relation | null = null;
 
   /** @param signal cancels this call and all later ones */
   static async open(options: CopierOptions, original: Epoch, signal: AbortSignal): Promise<EpochCopier> {
@@ -83,7 +87,7 @@ export class EpochCopier {
 
   /** The newest revision that the copy is known to restore from this epoch's own full backups, or 0. */
   get revision(): bigint {
-    if (this.#newestFull === undefined) return 0n;
+    if (this.#newestFull === undefined || this.#relation === null || this.#relation === 'other') return 0n;
     const full = revisionOf(this.#newestFull);
     return laterOf(this.#reached, full < this.#log.base ? full : laterOf(full, this.#log.lastRevision));
   }
@@ -99,6 +103,9 @@ export class EpochCopier {
 
   /** @param hasEnded whether a later epoch exists */
   async copyAll(hasEnded: boolean): Promise<void> {
+    // An original that still grows may come to other writes than the copy has.
+    if ((await this.#compare()) === 'ahead' && !hasEnded) return;
+
     const stop = new AbortController();
     const within = AbortSignal.any([this.#signal, stop.signal]);
     let isAtGap = false;
@@ -129,7 +136,9 @@ export class EpochCopier {
     const step = `copying the log of epoch ${this.epoch.document.epoch}`;
     let done = 0;
     await this.#log.assertUnchanged();
-    for await (const entry of this.#entries.after(this.#log.lastRevision, this.#signal)) {
+    if ((await this.#compare()) === 'ahead') return true;
+
+    for await (const entry of this.#readEntries()) {
       if (stopsAtGap && this.#log.missingOf(entry)?.kind === 'gap') return false;
       const before = this.#log.lastRevision;
       this.#reached = this.revision;
@@ -159,6 +168,31 @@ export class EpochCopier {
 
   async close(): Promise<void> {
     await this.#log.close();
+  }
+
+  /** Rejects with an {@link ArchiveError} if the copy has another history. */
+  async #compare(): Promise<Relation> {
+    const { from, to } = this.#options;
+    const { epoch } = this.epoch.document;
+
+    if (this.#relation === null || this.#relation === 'ahead')
+      this.#relation = await compareEpoch({ from, to }, epoch, this.#signal);
+    if (this.#relation === 'other') throw refuseOtherWrites(from, to, epoch);
+    return this.#relation;
+  }
+
+  /** A gap keeps the next revisions apart from an end that could not be compared. */
+  async *#readEntries(): AsyncGenerator<PlacedEntry, void, undefined> {
+    const end = this.#log.lastRevision;
+
+    for await (const entry of this.#entries.after(end, this.#signal)) {
+      if (this.#relation === 'unchecked' && entry.kind === 'batch' && this.#log.lastRevision === end) {
+        const next = String(end + 1n);
+        yield { kind: 'gap', gap: { reason: 'damaged', from: next, to: next }, revision: end + 1n };
+      }
+      yield entry;
+      if (this.#log.lastRevision > end) this.#relation = 'behind';
+    }
   }
 
   /** Older backups than the copy's newest are left out, because the copy may have pruned them. */

@@ -1,13 +1,15 @@
-import type { Message } from '../../base/message.ts';
+import { commandName, type Message, sentences } from '../../base/message.ts';
+import { quote } from '../../base/shell-quote.ts';
 import { ArchiveError, isKeyError } from '../errors.ts';
+import { isFollowed } from '../follow/follower-names.ts';
 import type { ArchiveFormat, SegmentHeader } from '../format/documents.ts';
 import { type Archive, createArchive, openArchive, scanEpochs } from '../log/archive.ts';
 import { lastHeaderOf } from '../log/log-end.ts';
 import type { ArchiveStore } from '../store/store-port.ts';
 import { isCopied } from './copied-log.ts';
+import { compareEpoch } from './epoch-relation.ts';
 
 const NO_COPY = 'is not a copy: a scheduler or follower archives to it';
-const EMPTY_PLACE = 'Copy to an empty location, or to an earlier copy of this archive.';
 
 type Identity = Pick<Archive, 'id' | 'owner' | 'createdAtMs'>;
 interface Target {
@@ -26,7 +28,13 @@ export async function openCopy(from: Archive, target: Target, signal: AbortSigna
   const [{ store }, to] = [target, await openOrCreate(from, target, signal)];
   const [theirs, ours] = [await lastWriteOf(from, signal), await lastWriteOf(to, signal)];
   if (ours.epoch > theirs.epoch)
-    throw refusal(store, `has reached epoch ${ours.epoch}, which ${from.store.place} lacks`);
+    throw refuseOtherHistory(to, `has reached epoch ${ours.epoch}, which ${from.store.place} lacks`);
+
+  // A follower's epoch inherits nothing, so its copy can go on with the next one.
+  const isLeftBehind = isFollowed(from) && ours.epoch < theirs.epoch;
+  if (!isLeftBehind && (await compareEpoch({ from, to }, ours.epoch, signal)) === 'other')
+    throw refuseOtherWrites(from, to, ours.epoch);
+
   if (ours.epoch < theirs.epoch || ours.header === null) return to;
   const { writer, sequence, generation } = ours.header;
   if (writer === theirs.header?.writer && sequence === theirs.header.sequence)
@@ -68,15 +76,29 @@ async function openOrCreate(
     },
   );
   if (to.id === archiveId) return to;
-  throw refusal(store, `holds archive ${to.id}, not ${archiveId}`, 'other-archive');
+
+  const message = `${store.place} has backups that archive ${archiveId} lacks: those of archive ${to.id}`;
+  throw new ArchiveError('other-archive', message, { hint: adviseKeeping(store) });
 }
 
-function refusal(
-  { place }: ArchiveStore,
-  why: string,
-  code: ArchiveError['code'] = 'other-owner',
-): ArchiveError {
-  return new ArchiveError(code, `${place} ${why}`, { hint: EMPTY_PLACE });
+export function refuseOtherWrites(from: Archive, to: Archive, epoch: number): ArchiveError {
+  return refuseOtherHistory(to, `has other writes in epoch ${epoch} than ${from.store.place}`);
+}
+
+export function refuseOtherHistory({ store }: Archive, why: string): ArchiveError {
+  return new ArchiveError('other-history', `${store.place} ${why}`, { hint: adviseKeeping(store) });
+}
+
+/** Rule D5. After a host was rebuilt or reverted, the location that does not fit is the one with the data. */
+function adviseKeeping({ place }: ArchiveStore): Message {
+  const restore = commandName('restore', `--archive ${quote(place)}`);
+  return sentences`Keep it, because it may be their only copy. To get that data back, run ${restore}. Further copies need a new location.`;
+}
+
+function refusal({ place }: ArchiveStore, why: string): ArchiveError {
+  return new ArchiveError('other-owner', `${place} ${why}`, {
+    hint: 'Copy to a new location, or to an earlier copy of this archive.',
+  });
 }
 
 async function lastWriteOf(

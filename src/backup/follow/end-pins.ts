@@ -1,7 +1,7 @@
 import { describeError, hasCode } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { isDamage } from '../errors.ts';
-import { type Archive, scanEpochs } from '../log/archive.ts';
+import { type Archive, type Epoch, scanEpochs } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
 import { findBounds } from '../log/log-search.ts';
 import { changeRetention, isPinOf, type Pin, readRetention, withoutPins } from '../log/stored-retention.ts';
@@ -65,23 +65,31 @@ export async function completeEndPins(
   current: number,
   signal: AbortSignal,
 ): Promise<void> {
-  const { archive } = options;
-  const { pins, unpinned } = await readRetention(archive, signal);
-
-  for (const epoch of (await scanEpochs(archive, signal)).sound) {
-    const number = epoch.document.epoch;
-    // An epoch without a log has been through here before its log was pruned.
-    if (number >= current || (await findBounds(archive, epoch, signal)) === null) continue;
-
-    const isEndPin = ({ name }: Pin): boolean => name === endPinName(number);
-    if (!pins.some(isEndPin)) {
-      if (unpinned.some(isEndPin)) continue;
-      await pinEpochEnd(options, number, signal);
-    }
-
-    const full = await buildLastFull(options, number, signal);
-    if (full !== undefined) await movePin(options, full, { mayCreate: false }, signal);
+  for (const epoch of (await scanEpochs(options.archive, signal)).sound) {
+    if (epoch.document.epoch < current) await completeEndPin(options, epoch, signal);
   }
+}
+
+/** Like {@link completeEndPins}, for one epoch that has ended. */
+export async function completeEndPin(
+  options: EndPinOptions,
+  epoch: Epoch,
+  signal: AbortSignal,
+): Promise<void> {
+  const { archive } = options;
+  const number = epoch.document.epoch;
+  // An epoch without a log has been through here before its log was pruned.
+  if ((await findBounds(archive, epoch, signal)) === null) return;
+
+  const { pins, unpinned } = await readRetention(archive, signal);
+  const isEndPin = ({ name }: Pin): boolean => name === endPinName(number);
+  if (!pins.some(isEndPin)) {
+    if (unpinned.some(isEndPin)) return;
+    await pinEpochEnd(options, number, signal);
+  }
+
+  const full = await buildLastFull(options, number, signal);
+  if (full !== undefined) await movePin(options, full, { mayCreate: false }, signal);
 }
 
 /** Returns `undefined` if the epoch can restore nothing. */

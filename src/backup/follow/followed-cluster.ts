@@ -158,17 +158,22 @@ export class FollowedCluster {
     if (history === null) throw new EtcdError('aborted', 'nothing is being archived');
     this.advance(events);
 
-    const end = { ...history, events };
+    const reason = await this.findOther({ ...history, events }, signal);
+    if (reason !== null)
+      throw new EtcdError('other', `etcd’s history has changed during the backup: ${reason}`);
+  }
+
+  /** Says why a member that is being archived does not continue this end, or resolves with `null`. */
+  async findOther(end: HistoryEnd, signal: AbortSignal): Promise<string | null> {
     const checks = this.#select('serving').map((endpoint) =>
       this.#ask(endpoint, signal, (client, within) => checkHistory(client, end, within)),
     );
 
     // A member that does not answer is compared when it returns.
     for (const check of await Promise.allSettled(checks)) {
-      if (check.status === 'fulfilled' && check.value.kind === 'other') {
-        throw new EtcdError('other', `etcd’s history has changed during the backup: ${check.value.reason}`);
-      }
+      if (check.status === 'fulfilled' && check.value.kind === 'other') return check.value.reason;
     }
+    return null;
   }
 
   get end(): HistoryEnd | null {

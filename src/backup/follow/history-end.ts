@@ -95,7 +95,16 @@ export async function readLoggedUpTo(
   { epoch, revision }: { readonly epoch: number; readonly revision: bigint },
   signal: AbortSignal,
 ): Promise<readonly Uint8Array[]> {
-  const ancestry = await findAncestry(archive, epoch, signal);
+  return await readLoggedIn(archive, await findAncestry(archive, epoch, signal), revision, signal);
+}
+
+/** Like {@link readLoggedUpTo}, for an epoch that is loaded. */
+export async function readLoggedIn(
+  archive: Archive,
+  ancestry: Ancestry,
+  revision: bigint,
+  signal: AbortSignal,
+): Promise<readonly Uint8Array[]> {
   const run = ancestry.runs.findLast(({ after }) => after < revision);
   if (run === undefined) return [];
 

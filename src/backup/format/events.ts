@@ -41,3 +41,15 @@ export function readEvent(bytes: Uint8Array): EtcdEvent {
     lease,
   };
 }
+
+/** Compares what was written, because a watch and a database may encode it differently. */
+export function isSameEvent(one: EtcdEvent, other: EtcdEvent): boolean {
+  return (
+    one.modRevision === other.modRevision &&
+    one.type === other.type &&
+    one.version === other.version &&
+    one.lease === other.lease &&
+    Buffer.compare(one.key, other.key) === 0 &&
+    Buffer.compare(one.value, other.value) === 0
+  );
+}

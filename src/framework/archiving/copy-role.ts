@@ -3,11 +3,12 @@ import { WRITER_PREFIX } from '../../backup/copy/copied-log.ts';
 import { ArchiveError } from '../../backup/errors.ts';
 import { revisionOf } from '../../backup/log/full.ts';
 import { orAborted } from '../../base/deadline.ts';
-import { hintOf } from '../../base/errors.ts';
-import { sentences } from '../../base/message.ts';
+import { hasCode, hintOf } from '../../base/errors.ts';
+import { option, sentences } from '../../base/message.ts';
 import { isInUse, type PublishedArchive, type PublishedCopy } from '../../protocol/api/archive-view.ts';
 import type { ArchiveRole } from './archive-role.ts';
 import { CopyFollower, type CopyProgress } from './copy-follower.ts';
+import { assertFeedContinues } from './feed-check.ts';
 import type { ClusterFacts } from './host.ts';
 import {
   endOf,
@@ -67,7 +68,11 @@ export class CopyRole implements Role {
     const isRefusal = error instanceof ArchiveError && !TRANSIENT.has(error.code);
     const { problem: cause } = unreadable(error, place.access);
     const hint = isRefusal ? hintOf(error, '') : '';
-    const message = hint === '' ? cause : sentences`${cause}. ${hint}`;
+    const hasOwnData = hasCode(error, 'other-archive', 'other-history');
+    const wayOn = hasOwnData
+      ? sentences` After that restore, if you need it, set ${option('--archive-copy')} to one.`
+      : '';
+    const message = hint === '' ? cause : sentences`${cause}. ${hint}${wayOn}`;
     const problem = String(message);
     if (problem !== halted?.problem) shared.log.warn('failed to copy the archive; retrying', { problem });
     this.#keeper.halt(isRefusal ? refusedBecause(message) : { state: 'away', problem });
@@ -132,6 +137,8 @@ export class CopyRole implements Role {
     const keeper = this.#keeper;
     const [{ clock, ids, report }, { access }] = [keeper.shared, keeper.place];
     const opened = await orAborted(signal, keeper.shared.openCopy(keeper.place, signal));
+    await orAborted(signal, assertFeedContinues(keeper.shared, opened, signal));
+
     // The spool belongs to the archive, which catches up from it.
     const archiver = keeper.startArchiver(
       opened,

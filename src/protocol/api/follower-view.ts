@@ -27,6 +27,15 @@ const otherWriterSchema = z.object({
 });
 export type OtherWriter = z.infer<typeof otherWriterSchema>;
 
+const endPinSchema = z.object({
+  name: z.string(),
+  epoch: z.number().int(),
+  atMs: wallMs,
+  /** The second backup location, if the pin there keeps writes that the first lacks. */
+  place: z.string().optional(),
+});
+export type EndPin = z.infer<typeof endPinSchema>;
+
 /** The state of `backup follow`. */
 export const followerViewSchema = z.object({
   atMs: wallMs,
@@ -39,7 +48,7 @@ export const followerViewSchema = z.object({
   /** Present for a standby. */
   writer: otherWriterSchema.optional(),
   /** The pins that keep the end of a history which etcd no longer has. */
-  endPins: z.array(z.object({ name: z.string(), epoch: z.number().int(), atMs: wallMs })),
+  endPins: z.array(endPinSchema),
   /** Why changes of etcd's users and roles go unnoticed until the next full backup. */
   usersProblem: z.string().nullable(),
   /** If so, etcd is asked for no hash, and restores are verified against checksums only. */

@@ -14,6 +14,7 @@ const recordSchema = z.object({
     // Release 0.8 writes neither, and ignores both.
     followed: z.object({ archiveId: z.string(), epoch: z.number().int() }).optional(),
     foreignArchiveId: z.string().optional(),
+    copyUncheckedSince: z.enum(['creation', 'claim']).optional(),
   }),
 });
 

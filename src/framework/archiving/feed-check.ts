@@ -1,0 +1,70 @@
+import { refuseOtherHistory } from '../../backup/copy/open-copy.ts';
+import { readHistoryEnd } from '../../backup/follow/history-end.ts';
+import { type EtcdEvent, isSameEvent, readEvent } from '../../backup/format/events.ts';
+import { withDeadline } from '../../base/deadline.ts';
+import { EtcdError, type StreamClient } from '../../etcd/port.ts';
+import type { OpenedArchive } from './host.ts';
+import type { Shared } from './shared.ts';
+
+const COMPARE_MS_MAX = 30_000;
+
+/**
+ * Rejects unless the cluster may continue the end of the copy (rule F2). The archive is away, so a member is asked. If
+ * that has compacted the end, the feed begins with a gap.
+ */
+export async function assertFeedContinues(
+  { access, passes, clock }: Pick<Shared, 'access' | 'passes' | 'clock'>,
+  { archive, epoch }: OpenedArchive,
+  signal: AbortSignal,
+): Promise<void> {
+  const end = await readHistoryEnd(archive, epoch.document.epoch, signal);
+  const events = end.events.map(readEvent);
+  if (events.length === 0) return;
+
+  const member = passes.members.find(({ revision = 0n }) => revision >= end.revision);
+  if (member === undefined) {
+    throw new EtcdError(
+      'unavailable',
+      `no member has revision ${end.revision}, the last in ${archive.store.place}`,
+    );
+  }
+
+  const client = access.connect(member.url, 'watch');
+  const hasAll = await withDeadline(clock, COMPARE_MS_MAX, signal, (within) =>
+    hasEvents(client, events, within),
+  ).finally(() => client.close());
+  if (!hasAll)
+    throw refuseOtherHistory(archive, `has other writes than the cluster up to revision ${end.revision}`);
+}
+
+/** Leaves out the events that the member has compacted, and those of the compaction's own revision. */
+async function hasEvents(
+  client: StreamClient,
+  events: readonly EtcdEvent[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const [first] = events;
+  const last = events.at(-1);
+  if (first === undefined || last === undefined) return true;
+
+  let missing = events;
+  for await (const response of client.watchAll(first.modRevision - 1n, signal)) {
+    const { compactRevision, isFragment } = response;
+    if (compactRevision > 0n) {
+      const kept = events.filter(({ modRevision }) => modRevision > compactRevision);
+      return await hasEvents(client, kept, signal);
+    }
+
+    let reached = 0n;
+    for (const bytes of response.events) {
+      const sent = readEvent(bytes);
+      if (sent.modRevision > last.modRevision) return false;
+
+      missing = missing.filter((event) => !isSameEvent(event, sent));
+      if (missing.length === 0) return true;
+      reached = sent.modRevision;
+    }
+    if (reached === last.modRevision && !isFragment) return false;
+  }
+  throw new EtcdError('unavailable', 'the watch ended');
+}
