@@ -1,5 +1,7 @@
+import { UnwatchedTimeError } from '../backup/restore/inexact-time.ts';
 import { RestoreError } from '../backup/restore/restore-error.ts';
 import type { RestorePlan } from '../backup/restore/restore-plan.ts';
+import { parseTarget } from '../backup/restore/restore-target.ts';
 import { type ArchiveGuard, coveredPoint, whyNoOverwrite } from './archive-guard.ts';
 import { findScope, type PastState, stateAt } from './history/history.ts';
 import type { Scope, Selection } from './history/selection.ts';
@@ -64,6 +66,9 @@ export async function selectInArchive(request: UndoRequest, ports: UndoPorts): P
 
   const point = await coveredPoint({ moment: request.to, epoch: request.epoch }, known, guard);
   const { ancestry, revision } = point;
+  if (parseTarget(request.to).kind === 'time' && revision === ancestry.head)
+    ports.remark(`The archive ends at revision ${revision}, so that time stands for this revision.`);
+
   const { scope, selection, etcdPrefixes } = await findScope(request.scope, history, {
     ancestry,
     revision,
@@ -124,7 +129,7 @@ async function resolveUntil(
   if (request.until === undefined) return null;
 
   const { epoch } = point.ancestry.epoch.document;
-  const { revision: until } = await coveredPoint({ moment: request.until, epoch }, known, guard);
+  const until = await findRangeEnd({ moment: request.until, epoch }, known, guard);
   if (until <= point.revision) {
     throw new RestoreError(
       'bad-target',
@@ -132,4 +137,23 @@ async function resolveUntil(
     );
   }
   return until;
+}
+
+/** A time at which no archiver was watching takes in every write that may have been made before it. */
+async function findRangeEnd(
+  end: Parameters<typeof coveredPoint>[0],
+  known: bigint,
+  guard: ArchiveGuard,
+): Promise<bigint> {
+  try {
+    return (await coveredPoint(end, known, guard)).revision;
+  } catch (error) {
+    if (!(error instanceof UnwatchedTimeError)) throw error;
+
+    const { before, last } = error.writes;
+    guard.remark(
+      `No archiver was watching at the time of --until, which could mean any revision from ${before} to ${last}. It is taken as ${last}.`,
+    );
+    return (await coveredPoint({ ...end, moment: String(last) }, known, guard)).revision;
+  }
 }

@@ -9,7 +9,7 @@ import { type LogEntry, LogWriter } from '../log/log-writer.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 import { ARCHIVER_LIMITS, type ArchiverLimits } from './archiver-limits.ts';
 import { type ArchiverStatus, backlogOf, createLagMeter } from './archiver-status.ts';
-import { watchAuth } from './auth-watch.ts';
+import { watchAuthFor } from './auth-watch.ts';
 import { CatchUp } from './catch-up.ts';
 import { FullTaker, type FullTakerOptions } from './full-taker.ts';
 import type { HeadStart } from './head-start.ts';
@@ -24,6 +24,7 @@ import type { Spool, SpoolStorage } from './spool.ts';
 import type { Stretch } from './spool-files.ts';
 import { openSpool } from './spool-recovery.ts';
 import { StoreRetry, type StoreRetryOptions } from './store-retry.ts';
+import { Timekeeper } from './timekeeper.ts';
 
 /**
  * Keeps a cluster's archive up to date by logging every revision and taking full backups. The data flow is:
@@ -124,6 +125,7 @@ class RunningArchiver implements Archiver {
   readonly #fulls: FullTaker;
   readonly #catchUp: CatchUp;
   readonly #proofs: ProofTaker;
+  readonly #times: Timekeeper;
   readonly #pruner: Pruner;
   readonly #tester: RestoreTester;
   readonly #lagOf: (oldestAtMs: number | null) => number;
@@ -143,13 +145,11 @@ class RunningArchiver implements Archiver {
     this.#shutdown = shutdown;
     this.#store = new StoreRetry({ ...options, shutdown, silenceMsMax: limits.silenceMsMax });
     this.#pruner = new Pruner(options.retain, logger);
-    this.#proofs = new ProofTaker({
-      ...options,
-      clusterId: epoch.document.clusterId,
-      member: () => this.#memberUrl,
-      seenRevision: () => this.#watcher?.status().seenRevision ?? 0n,
-      intervalMs: limits.proofMs,
-    });
+    const { clusterId } = epoch.document;
+    const seenRevision = (): bigint => this.#watcher?.status().seenRevision ?? 0n;
+    const watched = { ...options, member: () => this.#memberUrl, seenRevision };
+    this.#proofs = new ProofTaker({ ...watched, clusterId, intervalMs: limits.proofMs });
+    this.#times = new Timekeeper(watched);
     this.#tester = new RestoreTester({
       ...options,
       epoch: epoch.document.epoch,
@@ -173,7 +173,7 @@ class RunningArchiver implements Archiver {
     });
     this.#catchUp = new CatchUp({
       ...options,
-      clusterId: epoch.document.clusterId,
+      clusterId,
       fulls: this.#fulls,
       limits,
       stopping: shutdown.stopping,
@@ -252,6 +252,7 @@ class RunningArchiver implements Archiver {
     const position = { epoch: epoch.document.epoch, revision: String(lastRevision), sequence };
     logger.info('resuming the archive log', position);
     const { batchBytesMax, waitingBytesMax: bytesMax } = this.#limits;
+    await this.#times.resume(log.position, this.#shutdown.stopping);
     const spooling = await this.#openSpool(log, author);
     const queue = new LogQueue({ bytesMax, batchBytesMax, clock, spooling });
     this.#queue = queue;
@@ -266,6 +267,7 @@ class RunningArchiver implements Archiver {
     const parts = [
       watcher.run(stopping),
       leases.run(),
+      this.#times.run(stopping),
       this.#writeQueue(queue, log),
       queue.spill(stopping),
       this.#proofs.run((proof) => {
@@ -273,12 +275,13 @@ class RunningArchiver implements Archiver {
         this.#fulls.needReadableBy(proof.etcdVersion);
       }, stopping),
       this.#catchUp.fullDelayMs(watcher.status().seenRevision).then((ms) => this.#fulls.run(inUse, ms)),
-      this.#watchAuth(),
+      watchAuthFor(this.#fulls, { ...this.#options, member, intervalMs: this.#limits.authMs }, stopping),
       this.#tester.run(inUse),
     ];
     let isComplete = false;
     try {
       await Promise.all(parts);
+      if (queue.isEmpty) await this.#times.finish(closed);
       // If every received revision has been written, finish the log with a final HashKV result.
       const isQuick = this.#options.spare?.isLarge() !== true;
       const proof = queue.isEmpty && isQuick ? await this.#proofs.take(closed) : null;
@@ -313,8 +316,9 @@ class RunningArchiver implements Archiver {
       const storage = (await this.#options.spool?.()) ?? null;
       if (storage === null) return null;
       const options = { ...author, storage, logger };
-      const { spool, gaps, problem } = await openSpool(options, lastRevision, this.#shutdown.stopping);
+      const { spool, gaps, mark, problem } = await openSpool(options, lastRevision, this.#shutdown.stopping);
       [this.spool, this.#spoolProblem] = [spool, problem];
+      if (mark !== null) this.#times.periods.note(mark);
       for (const gap of gaps) this.#onGap(gap);
       const onLost = (): bigint => {
         this.#watcher?.rewind(log.position.lastRevision);
@@ -337,6 +341,7 @@ class RunningArchiver implements Archiver {
       start: after === 0n ? 0n : after + 1n,
       queue,
       leases,
+      times: this.#times,
       catchUp: this.#catchUp,
       onGap: (gap) => this.#onGap(gap),
       restoredAt: this.#options.restored?.firstRevision,
@@ -374,17 +379,6 @@ class RunningArchiver implements Archiver {
   #onGap(gap: Gap): void {
     this.#gaps = [...this.#gaps, gap].slice(-GAPS_SHOWN_MAX);
     this.#fulls.needAfterGap(gap);
-  }
-
-  async #watchAuth(): Promise<void> {
-    const archived = (): bigint | null => {
-      const authRevision = this.#fulls.status().lastFull?.document.authRevision ?? null;
-      return authRevision === null ? null : BigInt(authRevision);
-    };
-    const onChange = (authRevision: bigint): void => this.#fulls.needAfterAuthChange(authRevision);
-    const onEnabled = (): void => this.#fulls.needWithAuthentication();
-    const options = { ...this.#options, intervalMs: this.#limits.authMs, archived, onChange, onEnabled };
-    await watchAuth({ ...options, member: () => this.#memberUrl }, this.#shutdown.stopping);
   }
 
   #onFailedTest(problem: string, gap: Gap | null): void {

@@ -2,6 +2,7 @@ import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { AuthState, StreamClient } from '../../etcd/port.ts';
+import type { FullTaker } from './full-taker.ts';
 
 export interface AuthWatchOptions {
   /** Returns the URL of the member being watched, or `null` if no member is being watched. */
@@ -44,6 +45,22 @@ export async function watchAuth(options: AuthWatchOptions, signal: AbortSignal):
     lastSeen = seen;
     if (before !== null && seen > before) options.onChange(seen);
   }
+}
+
+/** Asks for a full backup after each change, until `signal` aborts. */
+export async function watchAuthFor(
+  fulls: Pick<FullTaker, 'status' | 'needAfterAuthChange' | 'needWithAuthentication'>,
+  options: Omit<AuthWatchOptions, 'archived' | 'onChange' | 'onEnabled'>,
+  signal: AbortSignal,
+): Promise<void> {
+  const archived = (): bigint | null => {
+    const authRevision = fulls.status().lastFull?.document.authRevision ?? null;
+    return authRevision === null ? null : BigInt(authRevision);
+  };
+  const onChange = (authRevision: bigint): void => fulls.needAfterAuthChange(authRevision);
+  const onEnabled = (): void => fulls.needWithAuthentication();
+
+  await watchAuth({ ...options, archived, onChange, onEnabled }, signal);
 }
 
 async function authStateOf(options: AuthWatchOptions, signal: AbortSignal): Promise<AuthState | null> {

@@ -8,6 +8,7 @@ import type { Gap } from '../format/documents.ts';
 import type { RevisionEvents } from '../format/events.ts';
 import type { LeaseGrants } from './lease-grants.ts';
 import type { Arrival, LogQueue } from './log-queue.ts';
+import type { Timekeeper } from './timekeeper.ts';
 import { createWatchAssembly, type WatchEnding } from './watch-assembly.ts';
 
 /** An etcd member that the archiver can watch. */
@@ -50,6 +51,8 @@ export interface RevisionWatcherOptions {
   readonly catchUp?: BacklogReader | undefined;
   /** If set, revisions reach the queue through it, and the TTLs of their leases follow. */
   readonly leases?: Pick<LeaseGrants, 'addRevisions' | 'clear'>;
+  /** If set, it learns the member's revision before each watch, and dates the revisions. */
+  readonly times?: Pick<Timekeeper, 'readStatus' | 'periods'>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Called when revisions are missing, after the gap has been added to the queue. */
@@ -135,9 +138,13 @@ export class RevisionWatcher {
     if (first === undefined || last === undefined || this.#next > first) return;
     if (this.#next < first)
       this.#skip({ reason: 'begin', from: String(this.#next || 1n), to: String(first - 1n) });
-    const { queue, leases = queue } = this.#options;
-    for (const arrival of arrivals) leases.addRevisions(arrival);
+    for (const arrival of arrivals) this.#add(arrival);
     this.#continueAfter(last);
+  }
+
+  #add(arrival: Arrival): void {
+    const { queue, leases = queue, times } = this.#options;
+    leases.addRevisions(times?.periods.date(arrival) ?? arrival);
   }
 
   /** Runs until `signal` aborts. The promise rejects only if there is a bug. */
@@ -204,7 +211,7 @@ export class RevisionWatcher {
 
   /** Watches one member, and rejects if it fails. Resolves when a new watch is needed. */
   async #follow({ url }: ArchiveSource, behindMax: bigint | null, signal: AbortSignal): Promise<Outcome> {
-    const { clusterId, connect, queue, leases: entrance = queue, catchUp, clock } = this.#options;
+    const { clusterId, connect, queue, catchUp, clock } = this.#options;
     const client = connect(url, 'watch');
     try {
       const status = await this.#checkedStatus(client, signal);
@@ -227,7 +234,7 @@ export class RevisionWatcher {
         this.#hasWatched = true;
         const { revisions, leases, ending } = assembly.take(response);
         if (signal.aborted) throw new EtcdError('aborted', 'the watch was aborted');
-        if (revisions.length > 0) entrance.addRevisions({ atMs: clock.wallMs(), leases, revisions });
+        if (revisions.length > 0) this.#add({ atMs: clock.wallMs(), leases, revisions });
         [this.#next, this.#lastEvents] = [assembly.next, assembly.lastEvents];
         if (ending?.kind === 'compacted' && start < this.#next && ending.compactRevision <= this.#next) {
           // etcd compacted only revisions that were already received. Restart the watch at the first new revision.
@@ -321,7 +328,8 @@ export class RevisionWatcher {
    */
   async #checkedStatus(client: StreamClient, signal: AbortSignal): Promise<EtcdStatus> {
     const deadline = startDeadline(this.#options.clock, REQUEST_TIMEOUT_MS, signal);
-    const status = await client.status(deadline.signal).finally(() => deadline.release());
+    const asked = this.#options.times?.readStatus(client, deadline.signal) ?? client.status(deadline.signal);
+    const status = await asked.finally(() => deadline.release());
     if (status.clusterId !== this.#options.clusterId) throw this.#otherCluster(status.clusterId);
     const revision = BigInt(status.revision);
     const { restoredAt = 0n } = this.#options;

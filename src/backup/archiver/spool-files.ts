@@ -4,6 +4,7 @@ import type { Gap, SegmentHeader } from '../format/documents.ts';
 import { readSegment } from '../format/segment.ts';
 import type { Epoch } from '../log/archive.ts';
 import type { LogEntry } from '../log/log-writer.ts';
+import type { WatchMark } from '../log/watch-mark.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../store/store-port.ts';
 import type { SpoolFile } from './spool.ts';
 
@@ -23,6 +24,8 @@ export interface FoundFile extends SpoolFile {
   readonly stretch: (Stretch & { readonly before: bigint }) | null;
   /** Why the rest cannot be read. An entry that a crash has cut off is no problem. */
   readonly problem: string | null;
+  /** What its last revision shows: the cluster had no later one before that was written. */
+  readonly mark: WatchMark | null;
 }
 
 export function belongsTo({ document }: Epoch, { archiveId, epoch, clusterId }: Stretch): boolean {
@@ -48,11 +51,16 @@ async function readFile(store: ArchiveStore, key: string, signal: AbortSignal): 
   const file: SpoolFile = { key, atMs: null, sizeBytes: 0 };
   let header: SegmentHeader | null = null;
   let problem: string | null = null;
+  let mark: WatchMark | null = null;
   let last = 0n;
   try {
     for await (const item of readSegment(key, store.read(key, { signal }))) {
       if (item.kind === 'header') ({ header } = item);
-      if (item.kind === 'batch') file.atMs ??= item.batch.atMs;
+      if (item.kind === 'batch') {
+        file.atMs ??= item.batch.atMs;
+        const atMs = item.batch.revisions.at(-1)?.earliestMs ?? item.times.at(-1) ?? item.batch.atMs;
+        mark = { revision: item.lastRevision, atMs };
+      }
       [file.sizeBytes, last] = [item.sizeBytes, item.lastRevision];
     }
   } catch (error) {
@@ -61,11 +69,11 @@ async function readFile(store: ArchiveStore, key: string, signal: AbortSignal): 
     if (!isGone && !(error instanceof ArchiveError)) throw error;
     problem = isGone ? null : describeError(error);
   }
-  if (header === null) return { ...file, stretch: null, problem };
+  if (header === null) return { ...file, stretch: null, problem, mark };
   const { archiveId, epoch, clusterId, gap, firstRevision, previous } = header;
   const revisions = { before: BigInt(previous.lastRevision), after: BigInt(firstRevision) - 1n, last };
   const entries = (within: AbortSignal): AsyncIterable<LogEntry> => entriesOf(store, file, last, within);
-  return { ...file, problem, stretch: { archiveId, epoch, clusterId, gap, ...revisions, entries } };
+  return { ...file, problem, mark, stretch: { archiveId, epoch, clusterId, gap, ...revisions, entries } };
 }
 
 async function* entriesOf(

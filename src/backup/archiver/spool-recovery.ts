@@ -1,20 +1,29 @@
 import type { Gap } from '../format/documents.ts';
+import type { WatchMark } from '../log/watch-mark.ts';
 import { Spool, type SpoolOptions } from './spool.ts';
 import { belongsTo, type FoundFile, readSpoolFiles } from './spool-files.ts';
 
 const NAMES_SHOWN_MAX = 3;
 
+interface OpenedSpool {
+  readonly spool: Spool;
+  /** The gaps that still have to be recorded in the archive. */
+  readonly gaps: readonly Gap[];
+  /** What the last revision in the queued files shows. */
+  readonly mark: WatchMark | null;
+  readonly problem: string | null;
+}
+
 /**
  * Opens the spool, and queues the files of a previous archiver that continue the archive. A truncated file is read up to
  * its last complete entry. All other files are left alone: see {@link Spool.kept}.
  * @param archived the last revision in the archive
- * @returns the spool, the gaps that still have to be recorded in the archive, and any problem with the files
  */
 export async function openSpool(
   options: SpoolOptions,
   archived: bigint,
   signal: AbortSignal,
-): Promise<{ readonly spool: Spool; readonly gaps: readonly Gap[]; readonly problem: string | null }> {
+): Promise<OpenedSpool> {
   const { storage, epoch, logger } = options;
   const { files, others } = await readSpoolFiles(storage.store, signal);
   const queued: FoundFile[] = [];
@@ -42,5 +51,6 @@ export async function openSpool(
       to: String(last),
       bytes: spool.sizeBytes,
     });
-  return { spool, gaps, problem };
+  const mark = queued.findLast((file) => file.mark !== null)?.mark ?? null;
+  return { spool, gaps, mark, problem };
 }

@@ -8,6 +8,7 @@ import {
   receivedAtMs,
 } from '../format/batch.ts';
 import type { SegmentHeader } from '../format/documents.ts';
+import type { WriteTime } from '../format/write-time.ts';
 import type { Archive, Epoch } from '../log/archive.ts';
 import { type LogItem, readLog } from '../log/log-reader.ts';
 import { findBounds, firstReadable, segmentOf } from '../log/log-search.ts';
@@ -101,7 +102,7 @@ export class LogEntries {
 }
 
 class JoinedBatches {
-  #revisions: Required<ArchivedRevision>[] = [];
+  #revisions: (ArchivedRevision & WriteTime)[] = [];
   #leases: LeaseGrant[] = [];
   #sizeBytes = 0;
 

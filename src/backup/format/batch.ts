@@ -3,6 +3,7 @@ import { EventCollector, type EventList } from '../../etcd/event-list.ts';
 import { ArchiveError } from '../errors.ts';
 import type { RevisionEvents } from './events.ts';
 import { ShortBatchError } from './expand.ts';
+import { EARLIEST_FIELD_BYTES, readEarliestField, type WriteTime, withEarliestField } from './write-time.ts';
 
 /** Consecutive revisions received from a member. */
 export interface Batch {
@@ -12,7 +13,7 @@ export interface Batch {
   readonly leases: readonly LeaseGrant[];
   readonly revisions: readonly ArchivedRevision[];
 }
-export interface ArchivedRevision extends RevisionEvents {
+export interface ArchivedRevision extends RevisionEvents, Pick<WriteTime, 'earliestMs'> {
   /** When the revision was received. Defaults to the batch's `atMs`, and is never earlier than that. */
   readonly atMs?: number;
 }
@@ -47,13 +48,14 @@ export function encodeBatch(batch: Batch): Buffer {
   }
   offset = bytes.writeBigUInt64LE(first, offset);
   offset = bytes.writeUInt32LE(batch.revisions.length, offset);
-  for (const [index, { revision, events }] of batch.revisions.entries()) {
+  for (const [index, archived] of batch.revisions.entries()) {
+    const { revision, events } = archived;
     assert(
       revision === first + BigInt(index),
       `revision ${revision} is out of sequence in the batch that starts at revision ${first}`,
     );
     offset = bytes.writeUInt32LE(events.length, offset);
-    for (const event of events) {
+    for (const event of storedEvents(archived)) {
       offset = bytes.writeUInt32LE(event.byteLength, offset);
       bytes.set(event, offset);
       offset += event.byteLength;
@@ -67,9 +69,38 @@ export function encodeBatch(batch: Batch): Buffer {
 }
 
 export function batchSizeBytes(batch: Batch): number {
-  const revisions = batch.revisions.reduce((sum, { events }) => sum + eventsSizeBytes(events), 0);
+  const revisions = batch.revisions.reduce((sum, one) => sum + storedSizeBytes(one), 0);
   const times = hasTimes(batch) ? batch.revisions.length * LATER_BYTES : 0;
   return HEAD_BYTES + batch.leases.length * LEASE_BYTES + REVISIONS_BYTES + revisions + times;
+}
+
+const storedSizeBytes = ({ events, earliestMs }: ArchivedRevision): number =>
+  eventsSizeBytes(events) + (earliestMs === undefined ? 0 : EARLIEST_FIELD_BYTES);
+
+export const storedEvents = ({ events, earliestMs }: ArchivedRevision): Iterable<Uint8Array> =>
+  earliestMs === undefined ? events : withEarliestField(events, earliestMs);
+
+/**
+ * Reads what {@link storedEvents} has yielded.
+ * @param next returns the next stored event
+ * @throws {@link ArchiveError} `corrupt`
+ */
+export function readRevision(
+  name: string,
+  revision: bigint,
+  count: number,
+  next: () => Buffer,
+): ArchivedRevision {
+  if (count === 0) throw invalidBatch(name, `revision ${revision} has no event`);
+  const first = next();
+  const earliestMs = readEarliestField(name, first);
+
+  const collector = new EventCollector();
+  collector.push(earliestMs === undefined ? first : first.subarray(EARLIEST_FIELD_BYTES));
+  while (collector.length < count) collector.push(next());
+
+  const events = collector.finish();
+  return earliestMs === undefined ? { revision, events } : { revision, events, earliestMs };
 }
 
 export const receivedAtMs = (batch: Batch, revision: ArchivedRevision): number => revision.atMs ?? batch.atMs;
@@ -108,16 +139,13 @@ export function decodeBatch(name: string, bytes: Buffer): Batch {
   }
   let revision = bytes.readBigUInt64LE(take(8));
   const revisions: ArchivedRevision[] = [];
-  for (let left = bytes.readUInt32LE(take(4)); left > 0; left -= 1, revision += 1n) {
-    const events = new EventCollector();
-    for (let more = bytes.readUInt32LE(take(4)); more > 0; more -= 1) {
-      const length = bytes.readUInt32LE(take(4));
-      const start = take(length);
-      events.push(bytes.subarray(start, start + length));
-    }
-    if (events.length === 0) throw invalidBatch(name, `revision ${revision} has no event`);
-    revisions.push({ revision, events: events.finish() });
-  }
+  const nextEvent = (): Buffer => {
+    const length = bytes.readUInt32LE(take(4));
+    const start = take(length);
+    return bytes.subarray(start, start + length);
+  };
+  for (let left = bytes.readUInt32LE(take(4)); left > 0; left -= 1, revision += 1n)
+    revisions.push(readRevision(name, revision, bytes.readUInt32LE(take(4)), nextEvent));
   if (offset === bytes.byteLength) return { atMs, leases, revisions };
   const timed = revisions.map((each) => ({ ...each, atMs: atMs + bytes.readUInt32LE(take(LATER_BYTES)) }));
   if (offset !== bytes.byteLength) throw invalidBatch(name, `${bytes.byteLength - offset} trailing bytes`);

@@ -1,9 +1,16 @@
 import { constants } from 'node:zlib';
 import { ZstdCompress } from 'minizlib';
 import { assert } from '../../base/assert.ts';
-import { EventCollector } from '../../etcd/event-list.ts';
 import { ArchiveError } from '../errors.ts';
-import { type ArchivedRevision, type Batch, batchSizeBytes, type LeaseGrant, receivedAtMs } from './batch.ts';
+import {
+  type ArchivedRevision,
+  type Batch,
+  batchSizeBytes,
+  type LeaseGrant,
+  readRevision,
+  receivedAtMs,
+  storedEvents,
+} from './batch.ts';
 import { expand } from './expand.ts';
 import { PAYLOAD_BYTES_MAX } from './frames.ts';
 import { FieldReader, signedVarint, varint } from './varints.ts';
@@ -70,9 +77,9 @@ function plainOf(batch: Batch): Buffer {
     offset = plain.writeBigUInt64LE(BigInt.asUintN(64, id), offset);
     offset = plain.writeBigInt64LE(ttlSeconds ?? EXPIRED, offset);
   }
-  for (const { events } of batch.revisions) {
-    add(varint(events.length));
-    for (const event of events) {
+  for (const revision of batch.revisions) {
+    add(varint(revision.events.length));
+    for (const event of storedEvents(revision)) {
       add(varint(event.byteLength));
       add(event);
     }
@@ -138,6 +145,7 @@ function contentsOf(
   allTimes: readonly (readonly number[])[],
 ): readonly Omit<Batch, 'atMs'>[] {
   const fields = new FieldReader(name, plain);
+  const nextEvent = (): Buffer => fields.take(fields.varint());
   let revision = firstRevision - 1n;
   const contents = allTimes.map((times) => {
     const leases: LeaseGrant[] = [];
@@ -148,10 +156,7 @@ function contentsOf(
     }
     const revisions = times.map((atMs): ArchivedRevision => {
       revision += 1n;
-      const events = new EventCollector();
-      for (let left = fields.varint(); left > 0; left -= 1) events.push(fields.take(fields.varint()));
-      if (events.length === 0) throw invalid(name, `revision ${revision} has no event`);
-      return { revision, events: events.finish(), atMs };
+      return Object.assign(readRevision(name, revision, fields.varint(), nextEvent), { atMs });
     });
     return { leases, revisions };
   });

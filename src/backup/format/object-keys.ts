@@ -20,6 +20,7 @@ import { createHash } from 'node:crypto';
  *     tls/keys                                    the CAs' keys and the list of certificates, encrypted
  *     tls/keys-<hash>                             an earlier version that may be the last copy of a CA
  *     uninstall.json                              the last revisions of an uninstalled cluster, and when it stopped
+ *     watch.json                                  until when the archiver has seen the cluster stay at a revision
  *
  * Numbers are zero-padded so that keys sort in numeric order.
  */
@@ -31,6 +32,7 @@ export const OLD_TESTS_KEY = 'old-tests.json';
 export const THINNED_LIST_KEY = 'thinned.json';
 export const TLS_KEY = 'tls/keys';
 export const UNINSTALL_KEY = 'uninstall.json';
+export const WATCH_KEY = 'watch.json';
 export const EPOCHS_PREFIX = 'epochs/';
 export const REPORTS_PREFIX = 'recoveries/';
 export const RETENTION_PREFIX = 'retention/';

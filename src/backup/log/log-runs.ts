@@ -2,6 +2,7 @@ import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Gap, SegmentHeader } from '../format/documents.ts';
 import { type LogBounds, segmentKey } from '../format/object-keys.ts';
+import type { WriteTime } from '../format/write-time.ts';
 import { whyUnread } from '../store/unreadable-parts.ts';
 import type { Archive, Epoch } from './archive.ts';
 import { missingWithin, segmentFrom } from './log-listing.ts';
@@ -196,17 +197,19 @@ export async function revisionAt(
   return revision;
 }
 
-/** Returns the time at which a revision was archived, or `null` if the log lacks it or is damaged there. */
+/** Returns when a revision was written, or `null` if the log lacks it or is damaged there. */
 export async function timeOf(
   archive: Archive,
   epoch: Epoch,
   options: { readonly revision: bigint; readonly end: LogPosition; readonly signal: AbortSignal },
-): Promise<number | null> {
+): Promise<WriteTime | null> {
   const { revision, end, signal } = options;
   try {
     for await (const item of readLog(archive, epoch, { from: revision, end, signal })) {
       if (item.kind !== 'batch' || item.position.lastRevision < revision) continue;
-      return item.times.at(Number(revision - item.position.lastRevision) - 1) ?? item.batch.atMs;
+      const index = Number(revision - item.position.lastRevision) - 1;
+      const atMs = item.times.at(index) ?? item.batch.atMs;
+      return { atMs, earliestMs: item.batch.revisions.at(index)?.earliestMs };
     }
   } catch (error) {
     if (!(error instanceof ArchiveError)) throw error;

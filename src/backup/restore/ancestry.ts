@@ -1,6 +1,7 @@
 import { command, sentences } from '../../base/message.ts';
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { logPrefix, segmentKey } from '../format/object-keys.ts';
+import type { WriteTime } from '../format/write-time.ts';
 import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
 import { byRevision, type DamagedFull, type Full, revisionOf, scanFulls } from '../log/full.ts';
 import { findLogEnd } from '../log/log-end.ts';
@@ -280,15 +281,15 @@ export async function timeOfRevision(
   ancestry: Ancestry,
   revision: bigint,
   signal: AbortSignal,
-): Promise<number | null> {
+): Promise<WriteTime | null> {
   const hasLog = isLogged(ancestry, revision);
   for (const { epoch, limit, end } of ancestry.branches) {
     if (!hasLog || end === null || limit < revision || end.lastRevision < revision) continue;
-    const atMs = await timeOf(archive, epoch, { revision, end, signal });
-    if (atMs !== null) return atMs;
+    const time = await timeOf(archive, epoch, { revision, end, signal });
+    if (time !== null) return time;
   }
   const full = ancestry.fulls.find((candidate) => revisionOf(candidate) === revision);
-  return full?.document.finishedAtMs ?? null;
+  return full === undefined ? null : { atMs: full.document.finishedAtMs };
 }
 
 /** Whether the archive's log contains this revision. */

@@ -1,6 +1,6 @@
 import type { Gap } from '../format/documents.ts';
 import { type Archive, type Epoch, scanEpochs } from '../log/archive.ts';
-import { type Full, revisionOf } from '../log/full.ts';
+import { revisionOf } from '../log/full.ts';
 import type { Moment } from '../log/log-moments.ts';
 import { headerOf } from '../log/log-segments.ts';
 import { type Ancestry, isLogged } from './ancestry.ts';
@@ -24,9 +24,7 @@ export async function findGapAfter(
   signal: AbortSignal,
 ): Promise<MissingWrites | null> {
   const after = await raisedFrom(archive, ancestry, revision, signal);
-  const showsNoChange = (full: Full): boolean =>
-    revisionOf(full) === after && full.document.madeFrom === null && full.document.startedAtMs >= atMs;
-  if (isLogged(ancestry, after + 1n) || ancestry.fulls.some(showsNoChange)) return null;
+  if (isLogged(ancestry, after + 1n) || isShownUnchanged(ancestry, { revision: after, atMs })) return null;
   const { epoch } = ancestry.epoch.document;
   // The log may end with a gap, which `head` does not include.
   const logEnd = ancestry.branches.at(-1)?.end?.lastRevision ?? 0n;
@@ -36,6 +34,14 @@ export async function findGapAfter(
     ({ document: { parent } }) => parent?.epoch === epoch && BigInt(parent.forkRevision) > after,
   );
   return heir === undefined ? null : { after, epoch: heir.document.epoch };
+}
+
+/** Whether a full backup shows that the cluster had not gone beyond the revision by that time. */
+export function isShownUnchanged({ fulls }: Ancestry, { revision, atMs }: Moment): boolean {
+  return fulls.some(
+    (full) =>
+      revisionOf(full) === revision && full.document.madeFrom === null && full.document.startedAtMs >= atMs,
+  );
 }
 
 /** If recoveries raised `revision`, returns what it became. The revisions in between never existed. */

@@ -1,4 +1,5 @@
 import { findLastWriteMs } from '../../protocol/released-sentences.ts';
+import type { WriteTime } from '../format/write-time.ts';
 import type { Archive } from '../log/archive.ts';
 import { revisionOf } from '../log/full.ts';
 import { type Ancestry, timeOfRevision } from './ancestry.ts';
@@ -12,13 +13,14 @@ export async function timeOfLastWrite(
   ancestry: Ancestry,
   revision: bigint,
   signal: AbortSignal,
-): Promise<number | null> {
-  const loggedMs = await timeOfRevision(archive, { ...ancestry, fulls: [] }, revision, signal);
-  if (loggedMs !== null) return loggedMs;
+): Promise<WriteTime | null> {
+  const logged = await timeOfRevision(archive, { ...ancestry, fulls: [] }, revision, signal);
+  if (logged !== null) return logged;
 
   const full = ancestry.fulls.find((one) => revisionOf(one) === revision);
   if (full === undefined) return null;
 
   const { madeFrom, finishedAtMs, reason } = full.document;
-  return madeFrom === null ? finishedAtMs : findLastWriteMs(reason);
+  const atMs = madeFrom === null ? finishedAtMs : findLastWriteMs(reason);
+  return atMs === null ? null : { atMs };
 }

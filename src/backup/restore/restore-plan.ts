@@ -3,6 +3,7 @@ import { EtcdBinaryError, readEtcdVersion } from '../../protocol/etcd-versions.t
 import { laterOf } from '../backend/revision-key.ts';
 import { describeEarlierEpoch } from '../follow/follower-names.ts';
 import { startOfFull } from '../format/object-keys.ts';
+import type { WriteTime } from '../format/write-time.ts';
 import type { Archive } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
 import type { Moment } from '../log/log-moments.ts';
@@ -21,6 +22,7 @@ import {
 } from './ancestry.ts';
 import type { RestoreProgram } from './data-directory.ts';
 import { findGapAfter } from './gap-at-time.ts';
+import { ambiguous, refuseUnwatched } from './inexact-time.ts';
 import { timeOfLastWrite } from './last-write.ts';
 import { withoutLosses } from './losses.ts';
 import { RestoreError } from './restore-error.ts';
@@ -33,6 +35,8 @@ export interface RestorePlan {
   readonly revision: bigint;
   /** When the target revision was archived, or `null` if unknown. */
   readonly atMs: number | null;
+  /** Set if it was read late. It was then written between this time and `atMs`. */
+  readonly earliestMs?: number | undefined;
   /** Full backups that can be used to restore the target revision, newest first. Never empty. */
   readonly fulls: readonly Full[];
   /** Finds further ones. See {@link fullsToTry}. */
@@ -55,6 +59,8 @@ export interface RestorableRange {
   /** The earliest and latest times in this range that can be restored. Each is `null` if unknown. */
   readonly fromMs: number | null;
   readonly toMs: number | null;
+  /** Set if the last revision was read late. It was then written between this time and `toMs`. */
+  readonly toEarliestMs?: number | undefined;
   /** The number of full backups in the range. */
   readonly fulls: number;
   /** Set if the range is one thinned backup. It is its name. */
@@ -102,8 +108,8 @@ async function planOf(
   signal: AbortSignal,
 ): Promise<RestorePlan> {
   const revision = revisionOf(only);
-  const atMs = await timeOfLastWrite(archive, { ...ancestry, fulls: [only] }, revision, signal);
-  return { ancestry, revision, atMs, fulls: [only], skipped: [], only };
+  const time = await timeOfLastWrite(archive, { ...ancestry, fulls: [only] }, revision, signal);
+  return { ancestry, revision, atMs: null, ...time, fulls: [only], skipped: [], only };
 }
 
 async function planWithLog(
@@ -130,12 +136,16 @@ async function planWithLog(
     throw unreachable(archive, ancestry, target, revision, await restorableRanges(archive, ancestry, signal));
   }
   if (target.kind !== 'revision' && revision === ancestry.head) assertEndIsRead(archive, ancestry);
-  const atMs = await timeOfLastWrite(archive, ancestry, revision, signal);
-  if (target.kind === 'time' && atMs !== target.atMs)
-    await refuseGap(archive, ancestry, { revision, atMs: target.atMs }, signal);
+  const time = await timeOfLastWrite(archive, ancestry, revision, signal);
+  // The exact time of a revision means that revision, whatever has followed it.
+  if (target.kind === 'time' && (time?.atMs !== target.atMs || time.earliestMs !== undefined)) {
+    const moment = { revision, atMs: target.atMs };
+    await refuseUnwatched(archive, ancestry, moment, signal);
+    if (time?.atMs !== target.atMs) await refuseGap(archive, ancestry, moment, signal);
+  }
   const older = async (): Promise<readonly Full[]> =>
     usableIn({ ...ancestry, fulls: await olderFulls(archive, ancestry, signal) });
-  return { ancestry, revision, atMs, fulls, older, skipped: damagedAfter(newest, ancestry) };
+  return { ancestry, revision, atMs: null, ...time, fulls, older, skipped: damagedAfter(newest, ancestry) };
 }
 
 /** Yields all full backups that a plan can start from, newest first. The older ones are read only when it comes to them. */
@@ -225,10 +235,15 @@ export async function rangesIn(
       return { from: revision, to: revision, fromMs: atMs, toMs: atMs, fulls: 1, thinned: full.name };
     });
   for (const { usersAtMs, ...range } of ranges) {
-    const archivedAtMs = await timeOfRevision(archive, ancestry, range.from, signal);
-    const fromMs = archivedAtMs === null ? null : Math.max(archivedAtMs, usersAtMs);
-    const toMs = range.from === range.to ? fromMs : await timeOfRevision(archive, ancestry, range.to, signal);
-    timed.push({ ...range, fromMs, toMs });
+    const first = await timeOfRevision(archive, ancestry, range.from, signal);
+    const from: WriteTime | null = first && { atMs: Math.max(first.atMs, usersAtMs) };
+    const to = range.from === range.to ? from : await timeOfRevision(archive, ancestry, range.to, signal);
+    timed.push({
+      ...range,
+      fromMs: from?.atMs ?? null,
+      toMs: to?.atMs ?? null,
+      toEarliestMs: to?.earliestMs,
+    });
   }
   return timed.sort((one, other) => Number(one.from - other.from));
 }
@@ -262,7 +277,8 @@ async function refuseGap(
   if (gap === null) return;
   const { epoch } = ancestry.epoch.document;
   const resumed = gap.epoch === epoch ? ancestry : await findAncestry(archive, gap.epoch, signal);
-  const before = pointText(revision, await timeOfRevision(archive, ancestry, revision, signal));
+  const time = await timeOfRevision(archive, ancestry, revision, signal);
+  const before = pointText(revision, time?.atMs ?? null);
   const after = (await restorableRanges(archive, resumed, signal)).find(({ from }) => from > gap.after);
   const where = gap.epoch === epoch ? '' : ` of --epoch ${gap.epoch}`;
   throw new RestoreError(
@@ -319,17 +335,6 @@ function damagedAfter({ name: newest }: Full, { damaged }: Ancestry): readonly S
   return damaged
     .filter(({ name }) => name > newest)
     .map(({ name, error }) => ({ full: name, why: error.message }));
-}
-
-function ambiguous(atMs: number, candidates: readonly Moment[]): RestoreError {
-  const shown = candidates.map((each) => `${each.revision} (archived at ${timeText(each.atMs)})`).join(', ');
-  return new RestoreError(
-    'bad-target',
-    `${timeText(atMs)} is ambiguous because the writer's clock jumped at about that time`,
-    {
-      hint: `Specify a revision instead of a time. The time could mean any of these revisions, or a revision between them: ${shown}.`,
-    },
-  );
 }
 
 function unreachable(

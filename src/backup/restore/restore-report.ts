@@ -2,9 +2,10 @@ import type { Full } from '../log/full.ts';
 import type { RestoreOptions } from './restore-options.ts';
 import type { SkippedFull } from './restore-plan.ts';
 import type { ProofReport } from './restore-proofs.ts';
+import { type RestoreTiming, timingOf } from './restore-timing.ts';
 
 /** A JSON-serializable summary of a restore. Revisions and IDs are strings. */
-export interface RestoreReport {
+export interface RestoreReport extends RestoreTiming {
   /** `splice` writes the changes directly into the database file. `replay` applies them through a temporary etcd. */
   readonly method: 'splice' | 'replay';
   readonly place: string;
@@ -19,8 +20,6 @@ export interface RestoreReport {
   readonly events: number;
   /** The last revision included in the restored data. */
   readonly revision: string;
-  /** When the revision was archived, or `null` if unknown. */
-  readonly atMs: number | null;
   /** The revision that the restored etcd will report. It equals `revision` in an exact copy. */
   readonly headRevision: string;
   readonly sizeBytes: number;
@@ -56,7 +55,7 @@ export function reportOf(
     proofs: outcome.proofs,
     events: outcome.events,
     revision: String(outcome.revision),
-    atMs: plan.atMs,
+    ...timingOf(plan),
     headRevision: String(outcome.headRevision),
     sizeBytes: outcome.sizeBytes,
     unknownLeases: outcome.unknownLeases.map((id) => BigInt.asUintN(64, id).toString(16)),

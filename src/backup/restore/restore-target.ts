@@ -1,6 +1,7 @@
-import { formatAge, parseDurationMs } from '../../base/duration.ts';
+import { parseDurationMs } from '../../base/duration.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import { isFullName } from '../format/object-keys.ts';
+import type { WriteTime } from '../format/write-time.ts';
 import { RestoreError } from './restore-error.ts';
 import {
   listLocalOffsets,
@@ -86,12 +87,14 @@ export const targetOf = ({ target, full }: ArchivePoint): RestoreTarget => parse
 /** Formats a time so that {@link parseTarget} accepts it. Shows milliseconds, since revisions can be 1 ms apart. */
 export const timeText = (ms: number): string => new Date(ms).toISOString();
 
-/** Says how far a revision that was archived at `atMs` lies before the target. Returns `null` unless that is a time. */
-export function distanceText(target: string, atMs: number | null): string | null {
-  const parsed = parseTarget(target);
-  if (parsed.kind !== 'time') return null;
-  const distance = atMs === null ? 'an unknown time' : formatAge(Math.max(0, parsed.atMs - atMs));
-  return `${distance} before the chosen time; no later revision had been archived by then`;
+/** A time, or `between A and B` for a revision that was read late. */
+export function writeTimeText({ atMs, earliestMs }: WriteTime): string {
+  return earliestMs === undefined ? timeText(atMs) : `between ${timeText(earliestMs)} and ${timeText(atMs)}`;
+}
+
+/** The same after a noun: `at A` or `of A`, but `between A and B`. */
+export function whenText(preposition: 'at' | 'of', time: WriteTime): string {
+  return time.earliestMs === undefined ? `${preposition} ${timeText(time.atMs)}` : writeTimeText(time);
 }
 
 /** Returns `NaN` unless the text is a time with a zone. */

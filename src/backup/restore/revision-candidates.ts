@@ -1,17 +1,18 @@
 import { readEndPins } from '../follow/end-pins.ts';
 import { isFollowed } from '../follow/follower-names.ts';
+import type { WriteTime } from '../format/write-time.ts';
 import { type Archive, epochNumbers } from '../log/archive.ts';
 import { revisionOf } from '../log/full.ts';
 import { isDataError } from '../recovery/unusable-source.ts';
 import { epochAtTime, findAncestry, isLogged, withAllFulls } from './ancestry.ts';
 import type { Position } from './epoch-ends.ts';
 import { timeOfLastWrite } from './last-write.ts';
-import { type RestoreTarget, timeText } from './restore-target.ts';
+import { type RestoreTarget, writeTimeText } from './restore-target.ts';
 
 /* A revision number means the newest epoch. While an end pin stands, whoever typed it may well mean the pinned one. */
 
 export interface Candidate extends Position {
-  readonly atMs: number | null;
+  readonly time: WriteTime | null;
 }
 
 /** Returns what the target could mean in the pinned epochs and in the newest. Only a number without an epoch has any. */
@@ -53,7 +54,7 @@ async function findCandidate(
     const hasFull = ancestry.fulls.some((full) => revisionOf(full) === revision);
     if (!hasFull && !isLogged(ancestry, revision)) return null;
 
-    return { epoch, revision, atMs: await timeOfLastWrite(archive, ancestry, revision, signal) };
+    return { epoch, revision, time: await timeOfLastWrite(archive, ancestry, revision, signal) };
   } catch (error) {
     // Damage in an epoch that the command does not read must not stop it.
     if (!isDataError(error)) throw error;
@@ -65,11 +66,11 @@ async function findCandidate(
 export function describeOtherCandidates(candidates: readonly Candidate[], used: number): readonly string[] {
   const others = candidates.filter(({ epoch }) => epoch !== used);
 
-  const sentences = others.map(({ epoch, revision, atMs }) => {
-    const time = atMs === null ? '' : ` (${timeText(atMs)})`;
+  const sentences = others.map(({ epoch, revision, time }) => {
+    const when = time === null ? '' : ` (${writeTimeText(time)})`;
     return (
       `revision ${revision} is looked up in epoch ${used}, but etcd was emptied, restored or replaced. ` +
-      `For revision ${revision} of epoch ${epoch}${time}, add --epoch ${epoch}`
+      `For revision ${revision} of epoch ${epoch}${when}, add --epoch ${epoch}`
     );
   });
   return [...new Set(sentences)];

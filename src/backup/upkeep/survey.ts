@@ -44,6 +44,8 @@ export interface RangeSurvey {
   /** When the first and last revisions were archived, or `null` if unknown. */
   readonly fromMs: number | null;
   readonly toMs: number | null;
+  /** Set if the last revision was read late. It was then written between this time and `toMs`. */
+  readonly toEarliestMs?: number | undefined;
   /** Set if the range is one thinned backup. It is its name. What follows it was pruned, and is no gap. */
   readonly thinned?: string;
 }

@@ -1,6 +1,6 @@
 import { againstWhat } from '../../assessment/evidence.ts';
 import { disagreementText } from '../../backup/restore/restore-proofs.ts';
-import { distanceText, timeText } from '../../backup/restore/restore-target.ts';
+import { distanceText, writtenText } from '../../backup/restore/restore-timing.ts';
 import type { Synthesis } from '../../backup/upkeep/synthesis.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
@@ -13,9 +13,9 @@ type Line = readonly [label: string, text: string];
 /** The output of `etcd-mesos restore`. @param target the value of `--to` */
 export function renderRestore(restored: PlacesOutcome, target: string, paint: Paint): string {
   const outcome = printableAll(restored);
-  const { full, passedOver, revision, atMs, unknownLeases, program } = outcome;
-  const time = atMs === null ? '' : ` of ${timeText(atMs)}`;
-  const distance = distanceText(target, atMs);
+  const { full, passedOver, revision, unknownLeases, program } = outcome;
+  const time = writtenText(outcome);
+  const distance = distanceText(target, outcome);
   return linesOf([
     [
       'restored',

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import type { RestorePlan } from '../../backup/restore/restore-plan.ts';
-import { timeText } from '../../backup/restore/restore-target.ts';
+import { timeText, writeTimeText } from '../../backup/restore/restore-target.ts';
 import { printable } from '../../base/printable-text.ts';
 import { quote } from '../../base/shell-quote.ts';
 import { placeFlagsOf } from '../../protocol/stores/place-options.ts';
@@ -14,12 +14,13 @@ import { dcosMode } from '../common/dcos-mode.ts';
 import type { HistoryFlags } from './history-flags.ts';
 
 export function pointText(
-  point: Pick<RestorePlan, 'ancestry' | 'revision' | 'atMs'> | SnapshotPoint,
+  point: Pick<RestorePlan, 'ancestry' | 'revision' | 'atMs' | 'earliestMs'> | SnapshotPoint,
 ): string {
   if ('place' in point) return `revision ${point.revision} of the snapshot ${printable(point.place)}`;
 
-  const { ancestry, revision, atMs } = point;
-  return `revision ${revision} of epoch ${ancestry.epoch.document.epoch}${atMs === null ? '' : ` (${timeText(atMs)})`}`;
+  const { ancestry, revision, atMs, earliestMs } = point;
+  const time = atMs === null ? '' : ` (${writeTimeText({ atMs, earliestMs })})`;
+  return `revision ${revision} of epoch ${ancestry.epoch.document.epoch}${time}`;
 }
 
 export type Options = Readonly<Record<string, string | Buffer | number | bigint | true | undefined>>;

@@ -1,11 +1,11 @@
 import { isFollowed } from '../../backup/follow/follower-names.ts';
 import { timeOfRevision } from '../../backup/restore/ancestry.ts';
-import { timeText } from '../../backup/restore/restore-target.ts';
+import { timeText, writeTimeText } from '../../backup/restore/restore-target.ts';
 import { DAY_MS, formatDuration, MINUTE_MS } from '../../base/duration.ts';
 import { readStoredFollowOptions } from '../../runtime/follower/follower-config.ts';
 import { type HistoryItem, historyUpTo, type Period } from '../../undo/history/changes.ts';
 import type { FoundScope, History } from '../../undo/history/history.ts';
-import { type Conclusions, type Interval, Summary } from '../../undo/summary/summary.ts';
+import { type Conclusions, type Interval, Summary, type UnwatchedSpan } from '../../undo/summary/summary.ts';
 import { knownCircumstances } from '../common/advised-options.ts';
 import { textOf } from '../common/text-layout.ts';
 import type { LogFlags } from './history-flags.ts';
@@ -43,14 +43,14 @@ export async function* summaryOf(
   const { archive, period, flags, signal } = context;
   const { ancestry } = period;
   const first = ancestry.runs.find(({ last }) => last > period.after)?.after ?? period.after;
-  const fromMs = await timeOfRevision(
+  const from = await timeOfRevision(
     archive,
     ancestry,
     (first > period.after ? first : period.after) + 1n,
     signal,
   );
-  const toMs = await timeOfRevision(archive, ancestry, period.last, signal);
-  const spanMs = fromMs === null || toMs === null ? DAY_MS : toMs - fromMs;
+  const to = await timeOfRevision(archive, ancestry, period.last, signal);
+  const spanMs = from === null || to === null ? DAY_MS : to.atMs - from.atMs;
   const intervalMs = INTERVALS_MS.find((each) => spanMs <= each * INTERVALS_MAX) ?? DAY_MS;
   const rows = rowsOf(items, intervalMs, context);
 
@@ -104,12 +104,24 @@ async function* jsonOf(
 ): AsyncGenerator<object> {
   for await (const row of rows) {
     if (row.kind === 'interval') {
-      const { kind, fromMs } = row;
+      const { kind, fromMs, unwatched } = row;
+      const times = {
+        fromMs,
+        toMs: unwatched?.toMs ?? fromMs + intervalMs,
+        ...(unwatched && { unwatched: true }),
+      };
       for (const { group, ...counts } of row.tallies)
-        yield { kind, fromMs, toMs: fromMs + intervalMs, ...groupJson(group), ...counts };
+        yield { kind, ...times, ...groupJson(group), ...counts };
     } else if (row.kind === 'conclusions') yield* conclusionsJson(row, commands);
     else yield breakJson(row);
   }
+}
+
+function unwatchedText(fromMs: number, { toMs, first, last }: UnwatchedSpan): string {
+  return (
+    `-- Revisions ${first} to ${last} were written ${writeTimeText({ earliestMs: fromMs, atMs: toMs })},\n` +
+    '-- while no archiver was watching. Deletions that belong together may be listed one by one.\n'
+  );
 }
 
 async function* linesOf(
@@ -129,7 +141,8 @@ async function* linesOf(
   for await (const row of rows) {
     if (row.kind === 'interval') {
       const shown = row.tallies.length > LINES_MAX + 1 ? LINES_MAX : row.tallies.length;
-      const time = `${timeText(row.fromMs).slice(0, 16)}Z`;
+      if (row.unwatched !== undefined) yield unwatchedText(row.fromMs, row.unwatched);
+      const time = row.unwatched === undefined ? `${timeText(row.fromMs).slice(0, 16)}Z` : '';
       for (const [at, { group, created, changed, deleted }] of row.tallies.slice(0, shown).entries())
         yield line(at === 0 ? time : '', [created, changed, deleted], groupText(group, etcdPrefixes));
       const rest = row.tallies.slice(shown);

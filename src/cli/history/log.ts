@@ -1,5 +1,6 @@
 import { describeEarlierEpoch } from '../../backup/follow/follower-names.ts';
-import { parseTarget, timeText } from '../../backup/restore/restore-target.ts';
+import type { WriteTime } from '../../backup/format/write-time.ts';
+import { parseTarget, writeTimeText } from '../../backup/restore/restore-target.ts';
 import { bytesText } from '../../base/printable-text.ts';
 import { openReading } from '../../runtime/history/history.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
@@ -58,6 +59,7 @@ async function* jsonOf(items: AsyncIterable<HistoryItem>, { values }: LogFlags):
         kind: change,
         revision: String(item.revision),
         atMs: item.atMs,
+        earliestMs: item.earliestMs,
         ...bytesField('key', key),
         ...shown,
       };
@@ -68,7 +70,7 @@ async function* jsonOf(items: AsyncIterable<HistoryItem>, { values }: LogFlags):
 async function* linesOf(items: AsyncIterable<HistoryItem>, { values }: LogFlags): AsyncGenerator<string> {
   let isEmpty = true;
   /** Formatting a time is slow, and many revisions can share one. */
-  let time = { atMs: Number.NaN, text: '' };
+  let time: WriteTime & { readonly text: string } = { atMs: Number.NaN, text: '' };
   for await (const item of items) {
     if (item.kind !== 'changes') {
       yield breakText(item);
@@ -76,7 +78,9 @@ async function* linesOf(items: AsyncIterable<HistoryItem>, { values }: LogFlags)
     }
     for (const { change, key, value } of item.events) {
       isEmpty = false;
-      if (item.atMs !== time.atMs) time = { atMs: item.atMs, text: timeText(item.atMs) };
+      const { atMs, earliestMs } = item;
+      if (atMs !== time.atMs || earliestMs !== time.earliestMs)
+        time = { atMs, earliestMs, text: writeTimeText(item) };
       const lead = `${time.text}  ${String(item.revision).padStart(10)}`;
       const shown = values === true && change !== 'deleted' ? `  ${bytesText(value)}` : '';
       yield `${lead}  ${change}  ${bytesText(key)}${shown}\n`;

@@ -64,8 +64,8 @@ export async function remarkOnEnd(
   { ancestry, revision }: Pick<RestorePlan, 'ancestry' | 'revision'>,
 ): Promise<void> {
   if (revision < ancestry.head) return;
-  const atMs = await timeOfRevision(archive, ancestry, ancestry.head, signal);
-  remark(`The archive ends at ${pointText({ ancestry, revision: ancestry.head, atMs })}.`);
+  const time = await timeOfRevision(archive, ancestry, ancestry.head, signal);
+  remark(`The archive ends at ${pointText({ ancestry, revision: ancestry.head, atMs: null, ...time })}.`);
 }
 
 /** Names the other epochs that have a typed revision number. The first moment decides the epoch of the others. */

@@ -18,10 +18,11 @@ export function* conclusionsJson(
   commands: SummaryCommands,
 ): Generator<object> {
   for (const deletion of listed) {
-    const { fromMs, toMs, group } = deletion;
+    const { fromMs, earliestMs, toMs, group } = deletion;
     yield {
       kind: 'deletion',
       fromMs,
+      earliestMs,
       toMs,
       ...groupJson(group),
       ...extentJson(deletion),
@@ -43,12 +44,13 @@ export function* conclusionsJson(
   }
 
   for (const edit of edits) {
-    const { change, atMs, object } = edit;
+    const { change, atMs, earliestMs, object } = edit;
     const revision = String(edit.revision);
     yield {
       kind: 'edit',
       change,
       atMs,
+      earliestMs,
       revision,
       key: object.key,
       object: argumentOf(object),

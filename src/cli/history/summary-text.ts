@@ -1,4 +1,4 @@
-import { timeText } from '../../backup/restore/restore-target.ts';
+import { whenText } from '../../backup/restore/restore-target.ts';
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
 import { type Group, prefixOf } from '../../undo/causes/key-groups.ts';
@@ -70,9 +70,10 @@ function isWorthUndoing(
   return returning > 0 && outcome !== 'undone' && !wasDrained && !(isRoutine && hasSuspect);
 }
 
-function editText({ object, atMs, revision, reversal }: Edit): string {
+function editText(edit: Edit): string {
+  const { object, revision, reversal } = edit;
   const label = reversal === null ? '' : ` (${REVERSALS[reversal]})`;
-  return `${printable(objectText(object))} at ${timeText(atMs)}, revision ${revision}${label}`;
+  return `${printable(objectText(object))} ${whenText('at', edit)}, revision ${revision}${label}`;
 }
 
 function accidentLines(
@@ -93,7 +94,8 @@ function accidentLines(
     lines.push(`${countOf(keys, 'key')}: ${heading}${label === null ? '' : ` (${label})`}`);
   }
   if (!isRoutine) lines.push(...names);
-  lines.push(`at ${timeText(accident.fromMs)}, just after revision ${accident.before}`);
+  const began = whenText('at', { atMs: accident.fromMs, earliestMs: accident.earliestMs });
+  lines.push(`${began}, just after revision ${accident.before}`);
 
   const isGuess = underWay.length > 0 && underWay.every(({ evidence }) => evidence !== 'read');
   if (isGuess)

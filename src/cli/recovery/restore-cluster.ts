@@ -1,5 +1,6 @@
 import { highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
-import { distanceText, parseTarget, timeText } from '../../backup/restore/restore-target.ts';
+import { parseTarget } from '../../backup/restore/restore-target.ts';
+import { distanceText, writtenText } from '../../backup/restore/restore-timing.ts';
 import { option, sentences } from '../../base/message.ts';
 import { type RestorePreview, restorePreviewSchema } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -60,15 +61,15 @@ export async function restoreIntoCluster(
 function previewLines(
   view: PublishedView,
   epoch: number,
-  { point, revision, atMs }: RestorePreview,
+  { point, revision, ...timing }: RestorePreview,
 ): readonly StatusLine[] {
   const current = [...view.members.map((member) => member.revision), view.recovery.outlook?.knownRevision]
     .map((text) => BigInt(text ?? 0))
     .reduce((highest, next) => (next > highest ? next : highest));
   // Restoring to the current epoch's `head` keeps the members' data, because that data is archived first.
   const isLatest = point.epoch === epoch && parseTarget(point.target).kind === 'head';
-  const time = atMs === null ? '' : ` of ${timeText(atMs)}`;
-  const distance = distanceText(point.target, atMs);
+  const time = writtenText(timing);
+  const distance = distanceText(point.target, timing);
   return [
     statusLine(
       'cluster',

@@ -1,6 +1,7 @@
 import { whyUnreadable } from '../../backup/recovery/readable-point.ts';
 import { planRestore } from '../../backup/restore/restore-plan.ts';
 import { parseTarget, targetOf, withAbsoluteTime } from '../../backup/restore/restore-target.ts';
+import { timingOf } from '../../backup/restore/restore-timing.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -82,7 +83,7 @@ export async function resolveRestore(
   // Do not replace a target time with a revision, because the time also decides which users and roles are restored.
   const chosen = plan.only ? { target: String(plan.revision), full: plan.only.name } : { target: to };
   const point = { epoch: plan.ancestry.epoch.document.epoch, ...chosen };
-  const resolved = { point, revision: String(plan.revision), atMs: plan.atMs };
+  const resolved = { point, revision: String(plan.revision), ...timingOf(plan) };
   if (!isPreview) return resolved;
 
   const leftMs = Math.max(1, Math.round(RESOLVE_MS - (clock.monotonicMs() - startMs)));

@@ -161,6 +161,10 @@ export const restorePreviewSchema = z.object({
   point: archivePointSchema,
   revision: uint64Text,
   atMs: z.number().nullable(),
+  /** Set if the revision was read late. It was then written between this time and `atMs`. */
+  earliestMs: z.number().optional(),
+  /** Whether the epoch has no later revision in the archive. Absent up to release 0.9. */
+  isArchiveEnd: z.boolean().optional(),
   /** Absent for other data, and up to release 0.7. */
   kubernetes: kubernetesPreviewSchema.optional(),
 });

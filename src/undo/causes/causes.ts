@@ -1,4 +1,5 @@
-import type { KeyChange, Moment, RevisionChanges } from '../history/changes.ts';
+import { shortestMs } from '../../backup/format/write-time.ts';
+import { type KeyChange, type Moment, momentAt, type RevisionChanges } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
 import { retentionOwners } from '../kubernetes/controlled-pods.ts';
 import { isMarked, type KubeObject, objectOf } from '../kubernetes/objects.ts';
@@ -69,12 +70,12 @@ export class CauseFinder {
     this.#etcdPrefixes = etcdPrefixes;
   }
 
-  read({ revision, atMs, events }: RevisionChanges, visit?: Visitor): Findings {
-    const now = { revision, atMs };
+  read(changes: RevisionChanges, visit?: Visitor): Findings {
+    const now = momentAt(changes);
     const marked: Mark[] = [];
     let removal: Removal | null = null;
 
-    for (const event of events) {
+    for (const event of changes.events) {
       const keys = groupKey(event.key, this.#etcdPrefixes);
       if (event.change === 'deleted') {
         removal = this.#addToRemoval(removal, event.key, keys, now);
@@ -189,7 +190,7 @@ export class CauseFinder {
     const isInDoubt =
       lastWrite !== null &&
       lastWrite.revision <= start.revision &&
-      start.atMs - lastWrite.atMs <= JUST_BEFORE_MS;
+      shortestMs(lastWrite, start) <= JUST_BEFORE_MS;
     const claim = object !== null && retentionOwners(object).length > 0 ? object : null;
     return { keys, count, start, returning, awaited, doubt: isInDoubt ? lastWrite : null, claim, leased };
   }
@@ -215,10 +216,11 @@ function expires({ object }: GroupedKeys): boolean {
   return object !== null && EXPIRING.includes(object.resource);
 }
 
-function newStart(keys: GroupedKeys, { revision, atMs }: Moment): Start {
+function newStart(keys: GroupedKeys, { revision, atMs, earliestMs }: Moment): Start {
   return {
     revision,
     atMs,
+    earliestMs,
     keys,
     count: 1,
     lifetime: null,

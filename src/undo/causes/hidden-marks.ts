@@ -1,10 +1,14 @@
-import type { Moment } from '../history/changes.ts';
+import { longestMs } from '../../backup/format/write-time.ts';
+import { type Moment, momentAt } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
 import { CLAIMS, helmReleaseOf, isConfiguration, VOLUMES } from '../kubernetes/types.ts';
 import type { Birth } from './lifetimes.ts';
 
-/* In an encrypted value, the mark for deletion looks like any edit. This file guesses which of the two a write was. */
+/*
+ * In an encrypted value, the mark for deletion looks like any edit. This file guesses which of the two a write was.
+ * A wrong guess would bring back a value that was replaced, so two writes count as close only if they were for certain.
+ */
 
 /** A finalizer usually ends its work within this time. */
 export const JUST_BEFORE_MS = 60_000;
@@ -30,11 +34,11 @@ export class HiddenMarks {
   /** All versions of a Helm release share an entry, because Helm marks only the one that it wrote last. */
   readonly #writes = new RecentMap<Write>();
 
-  noteChanged(object: ObjectKey, birth: Birth | null, version: bigint, { revision, atMs }: Moment): void {
+  noteChanged(object: ObjectKey, birth: Birth | null, version: bigint, now: Moment): void {
     const isFirst = version === 2n && birth?.isRepeated === false;
     const last = object.resource === 'pods' ? this.#writes.get(object.key) : undefined;
-    const earlier = last === undefined ? [] : writesJustBefore(last, atMs).slice(-EARLIER_MAX);
-    this.#writes.set(entryName(object), { key: object.key, revision, atMs, isFirst, earlier });
+    const earlier = last === undefined ? [] : writesJustBefore(last, now).slice(-EARLIER_MAX);
+    this.#writes.set(entryName(object), { ...momentAt(now), key: object.key, isFirst, earlier });
   }
 
   /**
@@ -47,8 +51,8 @@ export class HiddenMarks {
     if (write?.key !== object.key) return null;
 
     this.#writes.delete(name);
-    const [{ revision, atMs } = write] = comesBack ? writesJustBefore(write, now.atMs) : [];
-    return { revision, atMs, isMark: judge(object, write, now) };
+    const [first = write] = comesBack ? writesJustBefore(write, now) : [];
+    return { ...momentAt(first), isMark: judge(object, write, now) };
   }
 
   clear(): void {
@@ -56,8 +60,8 @@ export class HiddenMarks {
   }
 }
 
-function writesJustBefore({ earlier, revision, atMs }: Write, nowMs: number): Moment[] {
-  return [...earlier, { revision, atMs }].filter((write) => nowMs - write.atMs <= JUST_BEFORE_MS);
+function writesJustBefore(last: Write, now: Moment): Moment[] {
+  return [...last.earlier, momentAt(last)].filter((write) => longestMs(write, now) <= JUST_BEFORE_MS);
 }
 
 function entryName(object: ObjectKey): string {
@@ -67,7 +71,7 @@ function entryName(object: ObjectKey): string {
 function judge(object: ObjectKey, write: Write, now: Moment): LastWrite['isMark'] {
   if (object.resource === CLAIMS || object.resource === VOLUMES) return 'certain';
 
-  const beforeMs = now.atMs - write.atMs;
+  const beforeMs = longestMs(write, now);
   // Helm creates a version as pending, and its first change says that it is deployed.
   if (helmReleaseOf(object) !== null) return beforeMs <= HELM_MS && !write.isFirst ? 'likely' : 'unlikely';
 

@@ -1,3 +1,4 @@
+import { longestMs } from '../../backup/format/write-time.ts';
 import type { Moment } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
 import type { GroupedKeys } from './key-groups.ts';
@@ -16,7 +17,7 @@ interface Turnover {
   generations: number;
   readonly firstRevision: bigint;
   countedRevision: bigint;
-  lastDeletedMs: number;
+  lastDeleted: Moment;
 }
 
 /** How long a deleted key has lived. Whether that is routine may show only later in the log. */
@@ -50,8 +51,8 @@ export class Lifetimes {
   readonly #births = new RecentMap<Birth | 'deleted'>();
   readonly #turnovers = new RecentMap<Turnover>();
 
-  noteCreated(key: string, { revision, atMs }: Moment): void {
-    this.#births.set(key, { revision, atMs, isRepeated: this.#births.get(key) !== undefined });
+  noteCreated(key: string, { revision, atMs, earliestMs }: Moment): void {
+    this.#births.set(key, { revision, atMs, earliestMs, isRepeated: this.#births.get(key) !== undefined });
   }
 
   /** Returns `null` unless the log has shown the creation of a key that still exists. */
@@ -67,7 +68,7 @@ export class Lifetimes {
   /** Finds the turnovers to which a key belongs if it ends now. Returns `null` if its age says nothing. */
   measure(birth: Birth | null, { groupId, object }: GroupedKeys, now: Moment): Lifetime | null {
     if (birth === null) return null;
-    const ageMs = Math.max(0, now.atMs - birth.atMs);
+    const ageMs = Math.max(0, longestMs(birth, now));
     if (birth.isRepeated && ageMs > LOCK_MS_MAX) return null;
 
     const ageClass = Math.floor(Math.log2(1 + ageMs / 1000));
@@ -87,7 +88,7 @@ export class Lifetimes {
     if (birth === null || lifetime === null) return null;
 
     for (const turnover of lifetime.turnovers) {
-      turnover.lastDeletedMs = now.atMs;
+      turnover.lastDeleted = now;
       if (birth.revision < turnover.countedRevision) continue;
       turnover.generations += 1;
       turnover.countedRevision = now.revision;
@@ -97,14 +98,14 @@ export class Lifetimes {
 
   #turnoverAt(id: string, now: Moment): Turnover {
     const known = this.#turnovers.get(id);
-    const goesOn = known !== undefined && now.atMs - known.lastDeletedMs <= IDLE_MS;
+    const goesOn = known !== undefined && longestMs(known.lastDeleted, now) <= IDLE_MS;
     const turnover = goesOn
       ? known
       : {
           generations: 0,
           firstRevision: now.revision,
           countedRevision: now.revision,
-          lastDeletedMs: now.atMs,
+          lastDeleted: now,
         };
 
     this.#turnovers.set(id, turnover);

@@ -1,3 +1,4 @@
+import { longestMs, shortestMs, type WriteTime } from '../../backup/format/write-time.ts';
 import type { Moment } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
@@ -29,7 +30,7 @@ export interface Mark {
   readonly start: Start;
   state: 'marked' | 'deleted' | 'stopped';
   /** When the state began. For `stopped`, when the deletion last reached an object. */
-  atMs: number;
+  since: WriteTime;
   /**
    * Any change of an encrypted Namespace or definition may be its mark. That is `suspected` at first, and `likely` once
    * something has happened that follows from a mark.
@@ -53,7 +54,7 @@ export class Marks {
 
   add(object: KubeObject, start: Start, now: Moment): Mark {
     const evidence = object.isReadable ? 'read' : 'suspected';
-    return this.#put({ object, start, state: 'marked', atMs: now.atMs, evidence });
+    return this.#put({ object, start, state: 'marked', since: now, evidence });
   }
 
   /** Notes a write that shows a mark. Returns whether the object had it before. */
@@ -74,9 +75,11 @@ export class Marks {
     if (isRepeated) stop(mark, now);
     if (isRepeated || mark.evidence !== 'suspected') return true;
 
-    const afterMs = now.atMs - mark.atMs;
+    const afterMs = shortestMs(mark.since, now);
     if (afterMs > STATUS_MS.max) return false;
-    if (object.isNamespace && afterMs >= STATUS_MS.min) mark.evidence = 'likely';
+
+    const isStatus = afterMs >= STATUS_MS.min && longestMs(mark.since, now) <= STATUS_MS.max;
+    if (object.isNamespace && isStatus) mark.evidence = 'likely';
     return true;
   }
 
@@ -90,25 +93,25 @@ export class Marks {
     this.#forget(object);
 
     for (const mark of this.#targetsOf(object)) {
-      if (mark.evidence === 'read' || now.atMs - mark.atMs <= ADMITTED_MS) continue;
+      if (mark.evidence === 'read' || longestMs(mark.since, now) <= ADMITTED_MS) continue;
       if (mark.evidence === 'suspected') this.#forget(mark.object);
       else if (mark.state === 'marked') stop(mark, now);
     }
   }
 
   noteDeleted(object: KubeObject, start: Start, now: Moment): void {
-    this.#put({ object, start, state: 'deleted', atMs: now.atMs, evidence: 'read' });
+    this.#put({ object, start, state: 'deleted', since: now, evidence: 'read' });
   }
 
   /** The start of the deletion for which this object itself is marked. */
   startOf(object: ObjectKey, now: Moment): Start | null {
     const mark = this.#ownMark(object);
-    return mark !== undefined && isRecent(mark, now) ? mark.start : null;
+    return mark !== undefined && isRecent(mark, shortestMs(mark.since, now)) ? mark.start : null;
   }
 
   /** The earliest deletion of something that the object needs. */
   findCause(object: KubeObject, now: Moment): Mark | undefined {
-    const causes = this.#targetsOf(object).filter((mark) => isRecent(mark, now));
+    const causes = this.#targetsOf(object).filter((mark) => canCause(mark, now));
     return causes.sort((left, right) => Number(left.start.revision - right.start.revision))[0];
   }
 
@@ -122,7 +125,7 @@ export class Marks {
     if (isRoutine && (cause.evidence === 'suspected' || cause.state === 'stopped')) return null;
 
     if (cause.evidence === 'suspected') cause.evidence = 'likely';
-    if (cause.state === 'stopped') cause.atMs = now.atMs;
+    if (cause.state === 'stopped') cause.since = now;
 
     const { group } = cause.start.keys;
     const isOutside = group.kind === 'prefix' || (group.name !== object.namespace && hasOwner(object));
@@ -131,11 +134,11 @@ export class Marks {
   }
 
   /** The objects whose deletion is under way, or for a Namespace that cannot be read, may be. */
-  standing(now: Pick<Moment, 'atMs'>): Mark[] {
+  standing(now: WriteTime): Mark[] {
     return this.#marks
       .values()
       .flatMap((byResource) => [...byResource.values()])
-      .filter((mark) => mark.state === 'marked' && isRecent(mark, now))
+      .filter((mark) => mark.state === 'marked' && isRecent(mark, shortestMs(mark.since, now)))
       .filter(({ object, evidence }) => evidence !== 'suspected' || object.isNamespace);
   }
 
@@ -176,12 +179,17 @@ export class Marks {
 
 function stop(mark: Mark, now: Moment): void {
   mark.state = 'stopped';
-  mark.atMs = now.atMs;
+  mark.since = now;
 }
 
-/** Whether a mark can still cause deletions. */
-function isRecent({ state, atMs, evidence }: Mark, now: Pick<Moment, 'atMs'>): boolean {
-  const ageMs = now.atMs - atMs;
+/** What follows the deletion of an owner needs no exact times. A guess, or a deletion that was stopped, does. */
+function canCause(mark: Mark, now: WriteTime): boolean {
+  const elapsedMs = mark.state === 'deleted' ? shortestMs : longestMs;
+  return isRecent(mark, elapsedMs(mark.since, now));
+}
+
+/** Whether a mark of that age can still cause deletions. */
+function isRecent({ state, evidence }: Mark, ageMs: number): boolean {
   if (state === 'deleted') return ageMs <= CASCADE_MS;
   if (state === 'stopped') return ageMs <= PASS_PAUSE_MS;
   return evidence !== 'suspected' || ageMs <= JUST_BEFORE_MS;

@@ -1,3 +1,4 @@
+import { earliestOf } from '../../backup/format/write-time.ts';
 import type { Moment } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
 import {
@@ -71,7 +72,7 @@ export class Owners {
         return /-\d{8}$/.test(object.name);
       case API_SERVICES: {
         const undefinedAtMs = this.#undefinedAtMs.get(apiGroupOf(object));
-        return undefinedAtMs !== undefined && now.atMs - undefinedAtMs <= CASCADE_MS;
+        return undefinedAtMs !== undefined && earliestOf(now) - undefinedAtMs <= CASCADE_MS;
       }
       default:
         return ROUTINE.has(object.resource);

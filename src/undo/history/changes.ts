@@ -2,6 +2,7 @@ import { earlierOf, laterOf } from '../../backup/backend/revision-key.ts';
 import { isFollowed } from '../../backup/follow/follower-names.ts';
 import { receivedAtMs } from '../../backup/format/batch.ts';
 import { type EtcdEvent, readEvent } from '../../backup/format/events.ts';
+import type { WriteTime } from '../../backup/format/write-time.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import { revisionOf as revisionOfFull } from '../../backup/log/full.ts';
 import type { LogRun } from '../../backup/log/log-runs.ts';
@@ -16,6 +17,7 @@ import {
 } from '../../backup/restore/ancestry.ts';
 import { changesAfter } from '../../backup/restore/archive-source.ts';
 import { raisedFrom } from '../../backup/restore/gap-at-time.ts';
+import { findUnwatchedWrites } from '../../backup/restore/inexact-time.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import { createProofCollection } from '../../backup/restore/restore-proofs.ts';
 import { type MomentTarget, type RestoreTarget, timeText } from '../../backup/restore/restore-target.ts';
@@ -38,10 +40,12 @@ export interface KeyChange
   readonly change: Change;
 }
 
-export interface Moment {
+export interface Moment extends WriteTime {
   readonly revision: bigint;
-  readonly atMs: number;
 }
+
+/** Leaves out all else, so that what is remembered does not keep a revision's events alive. */
+export const momentAt = ({ revision, atMs, earliestMs }: Moment): Moment => ({ revision, atMs, earliestMs });
 
 /** What happened to the selected keys in one revision. */
 export interface RevisionChanges extends Moment {
@@ -73,7 +77,7 @@ export interface Period extends LogRun {
 
 /**
  * Finds the revisions between two moments, both included. Unlike a restore, it accepts moments that the archive does
- * not cover, and takes the widest meaning of an ambiguous time.
+ * not cover, and takes the widest meaning of a time that is ambiguous, or at which no archiver was watching.
  * @param options.from `null` for the start of the archive
  * @param options.epoch defaults to the epoch that was running at `to`
  */
@@ -129,6 +133,12 @@ export async function periodOf(
   let last = to.kind === 'time' ? (await candidatesAt(to.atMs)).reduce(laterOf) : revisionOf(to);
   ancestry = await withHoles(archive, ancestry, { after, last: last + 1n }, signal);
   if (to.kind === 'time') {
+    const unwatched = await findUnwatchedWrites(archive, ancestry, { revision: last, atMs: to.atMs }, signal);
+    if (unwatched !== null) {
+      ancestry = await withHoles(archive, ancestry, { after: last + 1n, last: unwatched.last + 1n }, signal);
+      ({ last } = unwatched);
+    }
+
     // The time may lie within a gap that follows, because the missing writes have no times.
     const next = ancestry.runs.find((run) => run.last > last);
     last = laterOf(last, next?.after ?? end);
@@ -230,7 +240,8 @@ export async function* revisionsIn(
       if (archived.revision !== done + 1n || done === last) continue;
       done = archived.revision;
       const events = changesIn(archived.events, selection);
-      yield { kind: 'changes', revision: done, atMs: receivedAtMs(batch, archived), events };
+      const { earliestMs } = archived;
+      yield { kind: 'changes', revision: done, atMs: receivedAtMs(batch, archived), earliestMs, events };
     }
     reading.onBatch?.();
   }

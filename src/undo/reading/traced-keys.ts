@@ -1,5 +1,6 @@
 import { hashOf, KeyPositions } from '../../backup/backend/key-positions.ts';
 import { earlierOf, laterOf } from '../../backup/backend/revision-key.ts';
+import { shortestMs } from '../../backup/format/write-time.ts';
 import type { LogRun } from '../../backup/log/log-runs.ts';
 import { isDataError } from '../../backup/recovery/unusable-source.ts';
 import { type Ancestry, findAncestry, withHoles } from '../../backup/restore/ancestry.ts';
@@ -256,7 +257,7 @@ export class TracedKeys {
 
     const isInPeriod = this.#period.after < revision && revision <= this.#period.last;
     const write = change === 'deleted' && isInPeriod ? this.#helmWrites.get(groupId) : undefined;
-    if (write !== undefined && atMs - write.atMs <= HELM_START_MS)
+    if (write !== undefined && shortestMs(write, now) <= HELM_START_MS)
       this.#noteBeforeMark(write.key, write.revision);
   }
 

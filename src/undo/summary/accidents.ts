@@ -13,6 +13,7 @@ export interface Accident
     | 'before'
     | 'last'
     | 'fromMs'
+    | 'earliestMs'
     | 'toMs'
     | 'isRoutine'
     | 'underWay'
@@ -86,10 +87,15 @@ function findBursts(deletions: readonly Deletion[]): Deletion[][] {
   return [...new Set(bursts.values())];
 }
 
-/** A deletion that goes on and on would otherwise tie together everything that happens meanwhile. */
-function startTimes({ fromMs, lastStartMs, roots }: Deletion): number[] {
-  if (lastStartMs - fromMs > LONG_RUN_MS) return [fromMs];
-  return [...roots.filter(({ isFollower }) => !isFollower).map(({ atMs }) => atMs), lastStartMs];
+/** Leaves out the starts that were read late, because the time of their arrival says nothing. */
+function startTimes({ fromMs, earliestMs, lastStart, roots }: Deletion): number[] {
+  // A deletion that goes on and on would otherwise tie together everything that happens meanwhile.
+  const isLong = lastStart.atMs - fromMs > LONG_RUN_MS;
+  const starts = isLong
+    ? [{ atMs: fromMs, earliestMs }]
+    : [...roots.filter(({ isFollower }) => !isFollower), lastStart];
+
+  return starts.filter((start) => start.earliestMs === undefined).map(({ atMs }) => atMs);
 }
 
 function isOfNodes({ group, etcdPrefix }: Deletion): boolean {
@@ -181,8 +187,9 @@ function join(deletions: readonly Deletion[], selector: Accident['selector']): A
   if (isBack('recreated')) outcome = 'recreated';
   if (isBack('missing') || underWay.length > 0) outcome = null;
 
+  const inOrder = deletions.toSorted((left, right) => Number(left.before - right.before));
   return {
-    deletions: deletions.toSorted((left, right) => Number(left.before - right.before)),
+    deletions: inOrder,
     selector,
     etcdPrefix: deletions[0]?.etcdPrefix ?? null,
     keys: sum(({ keys }) => keys),
@@ -190,6 +197,7 @@ function join(deletions: readonly Deletion[], selector: Accident['selector']): A
     before: deletions.map(({ before }) => before).reduce(earlierOf),
     last: deletions.map(({ last }) => last).reduce(laterOf),
     fromMs: Math.min(...deletions.map(({ fromMs }) => fromMs)),
+    earliestMs: inOrder[0]?.earliestMs,
     toMs: Math.max(...deletions.map(({ toMs }) => toMs)),
     hasDependents: deletions.some(({ hasDependents }) => hasDependents),
     isRoutine: deletions.some(({ isRoutine }) => isRoutine),

@@ -1,9 +1,10 @@
 import { earlierOf, laterOf } from '../../backup/backend/revision-key.ts';
+import { longestMs, type WriteTime } from '../../backup/format/write-time.ts';
 import type { Deleted } from '../causes/causes.ts';
 import { commonGroup, type Group } from '../causes/key-groups.ts';
 import { isSteady } from '../causes/lifetimes.ts';
 import type { Mark, Start } from '../causes/marks.ts';
-import type { Moment } from '../history/changes.ts';
+import { type Moment, momentAt } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
 
@@ -17,6 +18,8 @@ export interface Deletion {
   readonly before: bigint;
   readonly last: bigint;
   readonly fromMs: number;
+  /** Set if its start was read late, and so lies between this time and `fromMs`. */
+  readonly earliestMs?: number | undefined;
   readonly toMs: number;
   /** The key of the cluster-wide object that caused it all, if there is just one. */
   readonly origin: string | null;
@@ -33,7 +36,7 @@ export interface Deletion {
   readonly roots: readonly Root[];
   readonly hasAllRoots: boolean;
   /** When its latest start was. What Kubernetes deletes as a result can be much later. */
-  readonly lastStartMs: number;
+  readonly lastStart: WriteTime;
 }
 
 export interface Root extends Moment {
@@ -103,9 +106,7 @@ export class DeletionList {
       for (const key of awaited) this.#missing.set(key, run);
     } else if (claim !== null) {
       // Data must be named, even if it has gone with a pod.
-      addRoots(run, [
-        { revision: now.revision, atMs: now.atMs, object: claim, isNameable: true, isFollower: false },
-      ]);
+      addRoots(run, [{ ...momentAt(now), object: claim, isNameable: true, isFollower: false }]);
     }
 
     this.#kept.add(run);
@@ -118,13 +119,13 @@ export class DeletionList {
    * Returns how the key has come back, or `null` if no deletion was waiting for it.
    * @param judge gets the time at which the key's deletion began
    */
-  noteCreated(key: Buffer, judge: (deletedMs: number) => Return): Return | null {
+  noteCreated(key: Buffer, judge: (deleted: WriteTime) => Return): Return | null {
     if (this.#missing.isEmpty) return null;
     const text = key.toString('latin1');
     const run = this.#missing.get(text);
     if (run === undefined) return null;
 
-    const how = judge(run.lastStartMs);
+    const how = judge(run.lastStart);
     this.#missing.delete(text);
     run.comeback.missing -= 1;
     run.comeback[how] += 1;
@@ -159,11 +160,11 @@ export class DeletionList {
 
   /** What controllers delete in a namespace just after an accident is part of it, although its owner is not known. */
   #accidentBehind(start: Start): Run | undefined {
-    const { keys, isExpected, lifetime, atMs } = start;
+    const { keys, isExpected, lifetime } = start;
     if (!isExpected || keys.group.kind !== 'namespace' || isSteady(lifetime)) return undefined;
 
     const accident = this.#latestAccident.get(keys.groupId);
-    const isRecent = accident !== undefined && atMs - accident.lastStartMs <= QUIET_MS;
+    const isRecent = accident !== undefined && longestMs(accident.lastStart, start) <= QUIET_MS;
     if (!isRecent || isRoutine(accident)) return undefined;
 
     if (start.isNameable && !start.isLeased) addRoots(accident, [rootOf(start, true)]);
@@ -184,7 +185,7 @@ export class DeletionList {
 }
 
 function newRun(start: Start): Run {
-  const { revision, atMs, keys, count, isExpected } = start;
+  const { revision, atMs, earliestMs, keys, count, isExpected } = start;
   const isClusterWide = keys.group.kind === 'prefix' && !isExpected;
   const origin = isClusterWide ? (keys.object?.key ?? null) : null;
 
@@ -196,8 +197,9 @@ function newRun(start: Start): Run {
     before: revision - 1n,
     last: revision,
     fromMs: atMs,
+    earliestMs,
     toMs: atMs,
-    lastStartMs: atMs,
+    lastStart: { atMs, earliestMs },
     starts: 1,
     startKeys: count,
     origin,
@@ -210,8 +212,8 @@ function newRun(start: Start): Run {
   };
 }
 
-function rootOf({ revision, atMs, keys, isNameable }: Start, isFollower: boolean): Root {
-  return { revision, atMs, object: keys.object, isNameable, isFollower };
+function rootOf(start: Start, isFollower: boolean): Root {
+  return { ...momentAt(start), object: start.keys.object, isNameable: start.isNameable, isFollower };
 }
 
 function addRoots(run: Run, roots: readonly Root[]): void {
@@ -235,7 +237,7 @@ function continues(earlier: Run, later: Run): boolean {
 
   const growth = later.startKeys / later.starts / (earlier.startKeys / earlier.starts);
   const isAlike = growth <= JUMP && growth >= 1 / JUMP;
-  const isClose = later.fromMs - earlier.lastStartMs <= QUIET_MS;
+  const isClose = longestMs(earlier.lastStart, { atMs: later.fromMs }) <= QUIET_MS;
   return isAlike && isClose && isRoutine(earlier) === isRoutine(later);
 }
 
@@ -255,11 +257,12 @@ function extend(run: Run, later: Run): Run {
   addRoots(run, later.roots);
 
   // A guessed mark can lie before the starts that the log has shown earlier.
+  if (later.before < run.before) run.earliestMs = later.earliestMs;
   run.before = earlierOf(run.before, later.before);
   run.last = laterOf(run.last, later.last);
   run.fromMs = Math.min(run.fromMs, later.fromMs);
   run.toMs = Math.max(run.toMs, later.toMs);
-  run.lastStartMs = Math.max(run.lastStartMs, later.lastStartMs);
+  if (later.lastStart.atMs >= run.lastStart.atMs) run.lastStart = later.lastStart;
   return run;
 }
 
@@ -282,7 +285,7 @@ function mergeRuns(runs: Iterable<Run>): Run[] {
 
 /** Whether a run had been going on for a long time when another began. Its keys may be too old to show a turnover. */
 function isBackground(run: Run, other: Run): boolean {
-  return !isRoutine(run) && Math.min(run.lastStartMs, other.fromMs) - run.fromMs > LONG_RUN_MS;
+  return !isRoutine(run) && Math.min(run.lastStart.atMs, other.fromMs) - run.fromMs > LONG_RUN_MS;
 }
 
 /** Nothing in a Namespace can be saved before the Namespace is. */

@@ -1,4 +1,5 @@
-import type { KeyChange, Moment } from '../history/changes.ts';
+import { earliestOf } from '../../backup/format/write-time.ts';
+import { type KeyChange, type Moment, momentAt } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
 import { type Authorship, isOlder, isRepeated, readAuthorship } from '../kubernetes/authorship.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
@@ -58,7 +59,7 @@ export class EditList {
         this.#add(life, { object, change, earlier, reversal: null }, now);
     } else if (isEdit(object, earlier, authorship, now)) {
       life.streak = now.atMs - life.editedMs <= STEADY.pauseMs ? life.streak + 1 : 1;
-      life.editedMs = now.atMs;
+      life.editedMs = earliestOf(now);
       const undone = earlier && authorship && afterUndo(life.edits, earlier, authorship);
       life.edits = undone ?? life.edits;
       if (isListed) this.#add(life, { object, change: 'changed', earlier, reversal: undone && 'undo' }, now);
@@ -90,18 +91,14 @@ export class EditList {
     return [...latest('changed'), ...latest('created')];
   }
 
-  #add(
-    life: Life,
-    write: Pick<Edit, 'object' | 'change' | 'earlier' | 'reversal'>,
-    { revision, atMs }: Moment,
-  ): void {
+  #add(life: Life, write: Pick<Edit, 'object' | 'change' | 'earlier' | 'reversal'>, now: Moment): void {
     this.#edited.delete(life);
     if (life.streak > STEADY.edits) {
       life.edits = [];
       return;
     }
 
-    const edit = { ...write, authorship: life.authorship, revision, atMs };
+    const edit = { ...write, authorship: life.authorship, ...momentAt(now) };
     life.edits = [...life.edits.slice(1 - STEADY.edits), edit];
     this.#edited.add(life);
     if (this.#edited.size <= 2 * KEPT_MAX) return;
@@ -155,7 +152,7 @@ function isEdit(
 ): boolean {
   if (later === null) return !hasStatus(object);
   if (earlier === null)
-    return later.systemWrittenMs < later.writtenMs || now.atMs - later.systemWrittenMs > SKEW_MS;
+    return later.systemWrittenMs < later.writtenMs || earliestOf(now) - later.systemWrittenMs > SKEW_MS;
 
   const isBySystem = later.bySystem !== earlier.bySystem && later.byClients === earlier.byClients;
   return later.content !== earlier.content && !isBySystem;

@@ -1,3 +1,4 @@
+import { earliestOf, longestMs, type WriteTime } from '../../backup/format/write-time.ts';
 import { isDataError } from '../../backup/recovery/unusable-source.ts';
 import { CauseFinder, type Visitor } from '../causes/causes.ts';
 import { commonGroup, type Group, type GroupedKeys } from '../causes/key-groups.ts';
@@ -20,7 +21,15 @@ export interface Tally extends Record<Change, number> {
 /** The changes in one interval, with the most deletions first. */
 export interface Interval {
   readonly fromMs: number;
+  /** Set for revisions that were read late. They form one interval, however long it is. */
+  readonly unwatched?: UnwatchedSpan | undefined;
   readonly tallies: readonly Tally[];
+}
+
+export interface UnwatchedSpan {
+  readonly first: bigint;
+  readonly last: bigint;
+  readonly toMs: number;
 }
 
 export interface ListedDeletion extends Deletion {
@@ -59,6 +68,7 @@ export class Summary {
   readonly #newNamespaces = new RecentMap<true>();
   readonly #cordonedNodes = new RecentMap<true>();
   #fromMs = 0;
+  #unwatched: UnwatchedSpan | undefined;
   #lastMs = 0;
 
   constructor(intervalMs: number, etcdPrefixes: readonly string[]) {
@@ -87,15 +97,13 @@ export class Summary {
 
   /** Returns the interval that has ended with this revision, if any. */
   add(changes: RevisionChanges): Interval | null {
-    const startMs = changes.atMs - (changes.atMs % this.#intervalMs);
-    const ended = startMs === this.#fromMs ? null : this.endInterval();
-    this.#fromMs = startMs;
+    const ended = this.#enterInterval(changes);
 
     const { marked, deleted } = this.#read(changes, (event, keys, object) => {
       if (event.change !== 'deleted') this.#count(keys, event.change, 1);
       this.#noteObject(event, keys, object);
 
-      const judge = (deletedMs: number): Return => judgeReturn(event, object, deletedMs, changes);
+      const judge = (deleted: WriteTime): Return => judgeReturn(event, object, deleted, changes);
       const how = event.change === 'created' ? this.#deletions.noteCreated(event.key, judge) : null;
       this.#noteEdit(event, keys, object, changes, how === null);
     });
@@ -121,8 +129,11 @@ export class Summary {
     const total = ({ created, changed, deleted }: Tally): number => created + changed + deleted;
     const tallies = [...this.#tallies.values()].sort((a, b) => b.deleted - a.deleted || total(b) - total(a));
 
+    const interval = { fromMs: this.#fromMs, unwatched: this.#unwatched, tallies };
+
     this.#tallies.clear();
-    return tallies.length === 0 ? null : { fromMs: this.#fromMs, tallies };
+    this.#unwatched = undefined;
+    return tallies.length === 0 ? null : interval;
   }
 
   /**
@@ -156,6 +167,21 @@ export class Summary {
       unlisted: dropped + all.length - accidents.length,
       edits: this.#edits.finish(),
     };
+  }
+
+  /** Returns the interval that has ended before this revision, if any. */
+  #enterInterval({ revision, atMs, earliestMs }: Moment): Interval | null {
+    const startMs = earliestMs ?? atMs - (atMs % this.#intervalMs);
+    const isLate = earliestMs !== undefined;
+    const goesOn =
+      this.#unwatched === undefined
+        ? !isLate && startMs === this.#fromMs
+        : isLate && startMs < this.#unwatched.toMs;
+
+    const ended = goesOn ? null : this.endInterval();
+    if (!goesOn) this.#fromMs = startMs;
+    if (isLate) this.#unwatched = { first: this.#unwatched?.first ?? revision, last: revision, toMs: atMs };
+    return ended;
   }
 
   #wasDrained({ isOfNodes, deletions }: Accident): boolean {
@@ -211,10 +237,11 @@ function canBeStopped({ object }: Mark): boolean {
 function judgeReturn(
   { value }: KeyChange,
   object: KubeObject | null,
-  deletedMs: number,
+  deleted: WriteTime,
   now: Moment,
 ): Return {
   const createdMs = object && readFrom(value, (stored) => stored.timeMs('metadata:1.creationTimestamp:8'));
   if (createdMs === null) return 'unknown';
-  return createdMs <= deletedMs && now.atMs - deletedMs >= 1000 ? 'putBack' : 'recreated';
+  if (createdMs > deleted.atMs || longestMs(deleted, now) < 1000) return 'recreated';
+  return createdMs <= earliestOf(deleted) ? 'putBack' : 'unknown';
 }

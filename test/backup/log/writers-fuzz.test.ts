@@ -77,7 +77,8 @@ async function randomWriters(
   const end = await findLogEnd(place.archive, place.epoch, never);
   expect(end.position.lastRevision).toBe(BigInt(revisions.length));
   for (const { revision } of revisions) {
-    const atMs = await timeOf(place.archive, place.epoch, { revision, end: end.position, signal: never });
+    const time = await timeOf(place.archive, place.epoch, { revision, end: end.position, signal: never });
+    const atMs = time?.atMs ?? null;
     expect(atMs, `the time of revision ${revision}`).toBeLessThanOrEqual(Number(revision));
   }
 }
