@@ -101,14 +101,18 @@ test('a location or a later epoch that cannot be read is taken to hide a raise',
 
 test('a typed amount that leaves the revision behind is refused, with the right command', async (context) => {
   const { site } = await createSite(context);
-  await addRaisedEpoch(site, 'first');
+  await addRaisedEpoch(site, 'second');
 
-  const refused = await site.restore('--to', '20', '--epoch', '1', '--raise-by', '1000000000', '--json');
+  const refused = await site.restore('--to', '12', '--epoch', '2', '--raise-by', '1000000000', '--json');
   const words = printedCommand(refused);
   expect(globSync(site.path('*.db'))).toEqual([]);
 
   const { stdout } = await runCli(words);
-  expect(JSON.parse(stdout)).toMatchObject({ revision: '20', headRevision: '2000000030' });
+  expect(JSON.parse(stdout)).toMatchObject({
+    place: site.path('second'),
+    revision: '12',
+    headRevision: '2000000030',
+  });
 });
 
 test('several members get one command, which gives every host the same', async (context) => {

@@ -1,4 +1,3 @@
-import { type Message, sentences } from '../../base/message.ts';
 import { REVISION_BUMP } from '../../protocol/recovery/jobs.ts';
 import { describePosition, type Position } from './epoch-ends.ts';
 import { RestoreError } from './restore-error.ts';
@@ -18,7 +17,7 @@ export interface RaiseWish {
   /** Whether other hosts restore the other members. They may know other revisions, but need the same amount. */
   readonly hasOtherMembers: boolean;
   /** Returns the operator's command with this amount, and with a target that means `position` on every host. */
-  readonly commandFor: (position: Position, raiseBy: bigint) => Message;
+  readonly commandFor: (position: Position, raiseBy: bigint) => string;
 }
 
 /** @param ends in which revision 0 stands for an epoch whose end cannot be read */
@@ -43,7 +42,9 @@ export function chooseRaise(restored: Position, reach: Reach, wish: RaiseWish): 
       ? 'on every host, and change only --name, --initial-advertise-peer-urls and the paths'
       : 'instead';
     return new RestoreError('bad-target', message, {
-      hint: sentences`Run this ${where}:\n  ${wish.commandFor(restored, enough)}\nOnly for an exact copy, which no client of the cluster will use, pass --raise-by 0.`,
+      hint:
+        `Run this ${where}:\n  ${wish.commandFor(restored, enough)}\n` +
+        'Only for an exact copy, which no client of the cluster will use, pass --raise-by 0.',
     });
   };
 

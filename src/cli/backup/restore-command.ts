@@ -1,7 +1,8 @@
 import type { Command, Option } from 'commander';
 import type { Position } from '../../backup/restore/epoch-ends.ts';
 import type { RestoreTarget } from '../../backup/restore/restore-target.ts';
-import { command, type Message } from '../../base/message.ts';
+import { lineOf } from '../../base/shell-quote.ts';
+import { dcosMode } from '../common/dcos-mode.ts';
 
 const REPLACED: readonly string[] = ['to', 'epoch', 'raise-by'];
 
@@ -11,7 +12,7 @@ export function commandWithRaise(
   target: RestoreTarget,
   { epoch, revision }: Position,
   raiseBy: bigint,
-): Message {
+): string {
   // Any other target also chooses the users and roles. A time is absolute by now.
   const to: string = target.kind === 'head' ? String(revision) : typed.getOptionValue('to');
   const chosen = ['--to', to, '--epoch', String(epoch), '--raise-by', String(raiseBy)];
@@ -21,11 +22,15 @@ export function commandWithRaise(
     const flag = `--${option.name()}`;
     return option.required ? [flag, String(typed.getOptionValue(option.attributeName()))] : [flag];
   });
-  return command('restore', ...chosen, ...words);
+
+  // A completed command could get `--archive`, and would then restore from that location only.
+  const program = dcosMode()?.programFor('restore') ?? 'etcd-mesos';
+  return `${program} restore ${lineOf([...chosen, ...words])}`;
 }
 
-/** Another host's shell may lack the variable that names the directory. */
+/** Another host's shell may lack the variable that leads to the backups. */
 function isGiven(typed: Command, option: Option): boolean {
   const source = typed.getOptionValueSource(option.attributeName());
-  return source === 'cli' || (source === 'env' && option.name() === 'config');
+  const leading = typed.getOptionValue('config') === undefined ? 'archive' : 'config';
+  return source === 'cli' || (source === 'env' && option.name() === leading);
 }
