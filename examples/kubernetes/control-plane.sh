@@ -60,27 +60,33 @@ done
 # for that, because it also signs for nodes and users.
 sed '/BEGIN CERTIFICATE/,/END CERTIFICATE/!d; /END CERTIFICATE/q' "$secrets/apiserver.pem" >config/front-proxy.crt
 
-# Runs a program until this job is terminated. Gives up on bad options or a port in use. kube-apiserver has no exit code
-# for these, so it is given up if its first three starts all fail at once.
+# Lets SIGTERM stop the job that calls this, and SIGUSR1 kill it. The job ends only after its programs.
+end_on_signals() {
+  trap 'kill $(jobs -p) 2>/dev/null || true; wait; exit 0' TERM
+  trap 'kill -KILL $(jobs -p) 2>/dev/null || true; wait; exit 0' USR1
+}
+
+# Runs a program until this job is ended, or a proxy has found a new epoch. Gives up on bad options or a port in use.
+# kube-apiserver has no exit code for these, so it is given up if its first three starts all fail at once.
 keep_running() {
   local starts=0 refusals=0 since
-  trap 'kill $(jobs -p) 2>/dev/null; wait; exit 0' TERM
+  end_on_signals
   while :; do
     since=$SECONDS starts=$((starts + 1))
     "$@" &
     wait $! && code=0 || code=$?
     ((code != 1 || SECONDS - since > 10)) || refusals=$((refusals + 1))
-    case $1:$code:$starts:$refusals in etcd-mesos:[24]:* | kube-apiserver:1:3:3) exit "$code" ;; esac
+    case $1:$code:$starts:$refusals in etcd-mesos:[24]:* | etcd-mesos:15:* | kube-apiserver:1:3:3) exit "$code" ;; esac
     printf 'control-plane: %s exited with %s and is restarted\n' "$1" "$code" >&2
     sleep 1
   done
 }
 
-# start_proxy NAME CLIENT_URL STATUS_PORT. Waits until the proxy is ready, because kube-apiserver would give up.
+# start_proxy NAME CLIENT_URL STATUS_PORT [FLAG]. Waits until the proxy is ready, because kube-apiserver would give up.
 start_proxy() {
   keep_running etcd-mesos proxy --framework-name="$1" --data-dir="$proxy_dir" \
-    --listen-client-urls="$2" --listen-metrics-urls="http://127.0.0.1:$3" &
-  proxies+=($!)
+    --listen-client-urls="$2" --listen-metrics-urls="http://127.0.0.1:$3" "${@:4}" &
+  proxies[$3]=$!
   until etcd-mesos proxy status --proxy="127.0.0.1:$3" >/dev/null 2>&1; do
     kill -0 $! 2>/dev/null || fail "the proxy for $1 cannot start"
     sleep 0.2
@@ -90,7 +96,7 @@ start_proxy() {
 # Lets a holder of bootstrap.pem get a node's certificate, open a tunnel and find the cluster's DNS. Lets a node renew its
 # certificate, run kube-proxy and delete itself. This is repeated, because etcd may be restored to an earlier state.
 admit_nodes() {
-  trap 'kill $(jobs -p) 2>/dev/null; wait; exit 0' TERM
+  end_on_signals
   kubectl=(kubectl --kubeconfig=config/apiserver.yaml --cache-dir=config/cache --request-timeout=30s)
   while :; do
     "${kubectl[@]}" auth reconcile --filename=config/nodes.yaml &>config/nodes.log &
@@ -130,13 +136,15 @@ END
 
 # kube-apiserver needs etcd while it shuts down, so the proxies stop last.
 stop_all() {
-  for job in "${components[@]}" "${proxies[@]}"; do
+  for job in "${components[@]}" "${proxies[@]}" $tunnel; do
     if kill "$job" 2>/dev/null; then wait "$job" || true; fi
   done
   [ -z "$private_dir" ] || rm -rf -- "$private_dir"
 }
 components=()
+# By status port.
 proxies=()
+tunnel=
 private_dir=
 proxy_dir=proxy
 # With a token, a proxy has a key and lends it to every client. So its files and its socket are private, and stay out
@@ -150,14 +158,12 @@ fi
 trap stop_all EXIT
 trap 'exit 0' TERM INT
 
-start_proxy "$name" "$etcd_url" "$status_port"
 optional_args=()
 if [ -n "$events_name" ]; then
   # The other sources name the main cluster.
   [ -n "${ETCD_MESOS_MASTER:-}" ] || [ -z "${ETCD_MESOS_SCHEDULER:-}${ETCD_MESOS_DISCOVERY_SRV:-}" ] ||
     fail 'KUBE_EVENTS_FRAMEWORK_NAME needs ETCD_MESOS_MASTER, because the master finds that framework by its name'
-  unset ETCD_MESOS_SCHEDULER ETCD_MESOS_DISCOVERY_SRV
-  start_proxy "$events_name" "$events_url" "$events_status_port"
+  ETCD_MESOS_SCHEDULER='' ETCD_MESOS_DISCOVERY_SRV='' start_proxy "$events_name" "$events_url" "$events_status_port"
   optional_args+=("--etcd-servers-overrides=/events#$events_url")
 fi
 [ "${LIBPROCESS_IP:-0.0.0.0}" = 0.0.0.0 ] || optional_args+=("--advertise-address=$LIBPROCESS_IP")
@@ -175,43 +181,63 @@ END
     --health-bind-address=127.0.0.1 --cluster-cert="$secrets/apiserver.pem" --cluster-key="$secrets/apiserver.pem" \
     --agent-namespace=kube-system --agent-service-account=etcd-mesos-tunnel --authentication-audience=tunnel \
     --kubeconfig=config/apiserver.yaml --proxy-strategies=destHost,default --keepalive-time=10s &
-  proxies+=($!)
+  tunnel=$!
 else
   printf 'control-plane: konnectivity-server is neither in %s nor in PATH, so %s\n' "$PWD" \
     'webhooks and aggregated APIs work only if this host has a route to Services' >&2
 fi
 
-keep_running kube-apiserver --etcd-servers="$etcd_url" --etcd-prefix="${KUBE_ETCD_PREFIX:-/registry}" \
-  --secure-port="$api_port" --service-cluster-ip-range="$service_range" --shutdown-send-retry-after \
-  --tls-cert-file="$secrets/apiserver.pem" --tls-private-key-file="$secrets/apiserver.pem" \
-  --kubelet-client-certificate="$secrets/apiserver.pem" --kubelet-client-key="$secrets/apiserver.pem" \
-  --client-ca-file="$secrets/ca.crt" --authorization-mode=Node,RBAC --enable-admission-plugins=NodeRestriction \
-  --allow-privileged --kubelet-preferred-address-types=InternalIP,Hostname,InternalDNS,ExternalDNS,ExternalIP \
-  --proxy-client-cert-file="$secrets/apiserver.pem" --proxy-client-key-file="$secrets/apiserver.pem" \
-  --requestheader-client-ca-file=config/front-proxy.crt --requestheader-username-headers=X-Remote-User \
-  --requestheader-group-headers=X-Remote-Group --requestheader-extra-headers-prefix=X-Remote-Extra- \
-  --enable-bootstrap-token-auth --service-account-issuer=https://kubernetes.default.svc.cluster.local \
-  --service-account-jwks-uri=https://kubernetes.default.svc.cluster.local/openid/v1/jwks \
-  --service-account-key-file="$secrets/service-account.key" \
-  --service-account-signing-key-file="$secrets/service-account.key" \
-  "${optional_args[@]}" "${apiserver_args[@]}" &
-apiserver=$!
-components=("$apiserver")
-
-keep_running kube-controller-manager --kubeconfig=config/controller-manager.yaml --secure-port=0 \
-  --use-service-account-credentials --service-cluster-ip-range="$service_range" --root-ca-file="$secrets/ca.crt" \
-  --service-account-private-key-file="$secrets/service-account.key" \
-  --cluster-signing-cert-file="$secrets/ca.crt" --cluster-signing-key-file="$secrets/ca.key" \
-  --allocate-node-cidrs --cluster-cidr="$pod_range" \
-  --flex-volume-plugin-dir="$PWD/volume-plugins" "${controller_args[@]}" &
-controller=$!
-keep_running kube-scheduler --kubeconfig=config/scheduler.yaml --secure-port=0 "${scheduler_args[@]}" &
-components=("$controller" $! "$apiserver")
-if command -v kubectl >/dev/null; then
-  admit_nodes &
-  components=($! "${components[@]}")
-else
+command -v kubectl >/dev/null ||
   printf 'control-plane: kubectl is neither in %s nor in PATH, so new nodes cannot join\n' "$PWD" >&2
-fi
 
-wait "$apiserver"
+start_components() {
+  keep_running kube-apiserver --etcd-servers="$etcd_url" --etcd-prefix="${KUBE_ETCD_PREFIX:-/registry}" \
+    --secure-port="$api_port" --service-cluster-ip-range="$service_range" --shutdown-send-retry-after \
+    --tls-cert-file="$secrets/apiserver.pem" --tls-private-key-file="$secrets/apiserver.pem" \
+    --kubelet-client-certificate="$secrets/apiserver.pem" --kubelet-client-key="$secrets/apiserver.pem" \
+    --client-ca-file="$secrets/ca.crt" --authorization-mode=Node,RBAC --enable-admission-plugins=NodeRestriction \
+    --allow-privileged --kubelet-preferred-address-types=InternalIP,Hostname,InternalDNS,ExternalDNS,ExternalIP \
+    --proxy-client-cert-file="$secrets/apiserver.pem" --proxy-client-key-file="$secrets/apiserver.pem" \
+    --requestheader-client-ca-file=config/front-proxy.crt --requestheader-username-headers=X-Remote-User \
+    --requestheader-group-headers=X-Remote-Group --requestheader-extra-headers-prefix=X-Remote-Extra- \
+    --enable-bootstrap-token-auth --service-account-issuer=https://kubernetes.default.svc.cluster.local \
+    --service-account-jwks-uri=https://kubernetes.default.svc.cluster.local/openid/v1/jwks \
+    --service-account-key-file="$secrets/service-account.key" \
+    --service-account-signing-key-file="$secrets/service-account.key" \
+    "${optional_args[@]}" "${apiserver_args[@]}" &
+  apiserver=$!
+  components=("$apiserver")
+
+  keep_running kube-controller-manager --kubeconfig=config/controller-manager.yaml --secure-port=0 \
+    --use-service-account-credentials --service-cluster-ip-range="$service_range" --root-ca-file="$secrets/ca.crt" \
+    --service-account-private-key-file="$secrets/service-account.key" \
+    --cluster-signing-cert-file="$secrets/ca.crt" --cluster-signing-key-file="$secrets/ca.key" \
+    --allocate-node-cidrs --cluster-cidr="$pod_range" \
+    --flex-volume-plugin-dir="$PWD/volume-plugins" "${controller_args[@]}" &
+  controller=$!
+  keep_running kube-scheduler --kubeconfig=config/scheduler.yaml --secure-port=0 "${scheduler_args[@]}" &
+  components=("$controller" $! "$apiserver")
+  if command -v kubectl >/dev/null; then
+    admit_nodes &
+    components=($! "${components[@]}")
+  fi
+}
+
+# A recovery or a restore begins a new epoch. Controllers that remember the old one would delete restored objects, and
+# kube-apiserver has such controllers too, and the others' requests in flight. So each proxy serves only one epoch, and
+# the next one starts when all of them have ended. They are killed, because kube-apiserver cannot stop without etcd.
+while :; do
+  rm -f -- "$proxy_dir/epoch"
+  start_proxy "$name" "$etcd_url" "$status_port" --one-epoch="$proxy_dir/epoch"
+  start_components
+
+  while kill -0 "${proxies[status_port]}" 2>/dev/null; do
+    kill -0 "$apiserver" 2>/dev/null || { wait "$apiserver"; exit; }
+    sleep 0.5
+  done
+
+  printf 'control-plane: the proxy has ended, so Kubernetes is restarted\n' >&2
+  kill -USR1 "${components[@]}" 2>/dev/null || true
+  wait "${components[@]}" || true
+  components=()
+done

@@ -1,6 +1,6 @@
 import { Hono } from 'hono';
 import { collectDefaultMetrics } from 'prom-client';
-import { printableJson } from '../base/printable-text.ts';
+import { printable, printableJson } from '../base/printable-text.ts';
 import { createRegistry, labelled, type MetricSeries, one } from '../protocol/api/metric-series.ts';
 import type { ProxyMember, ProxyStatus } from '../protocol/api/proxy-status.ts';
 
@@ -89,11 +89,13 @@ export function createProxyApi(status: () => ProxyStatus): Hono {
   collectDefaultMetrics({ register: metrics.registry });
   return new Hono()
     .get('/livez', (context) => context.text('ok\n'))
-    .get('/readyz', (context) =>
-      status().ready
-        ? context.text('ok\n')
-        : context.text('no member is usable; see etcd-mesos proxy status\n', 503),
-    )
+    .get('/readyz', (context) => {
+      const { ready, warnings } = status();
+      if (ready) return context.text('ok\n');
+
+      const lines = ['no member is usable; see etcd-mesos proxy status', ...warnings.map(printable)];
+      return context.text(`${lines.join('\n')}\n`, 503);
+    })
     .get('/metrics', async (context) =>
       context.body(await metrics.render(status()), 200, { 'content-type': metrics.contentType }),
     )

@@ -20,11 +20,13 @@ import { watchZooKeeper } from './discovery/from-zookeeper.ts';
 import { SourceBoard } from './discovery/source-board.ts';
 import type { Sources } from './discovery/sources.ts';
 import { Gateway, type GatewayOptions } from './gateway/gateway.ts';
-import { createMemberChecks } from './members/member-checks.ts';
+import { type EpochFile, EpochPin } from './members/epoch-pin.ts';
+import { createMemberChecks, type MemberChecksOptions } from './members/member-checks.ts';
 import { type AskPorts, askMember, isEtcdHealthy } from './members/member-report.ts';
 import { MemberTable, type MemberTableOptions, type SavedMembers } from './members/member-table.ts';
 import { askOldMember, holdWarningsOf, moveReportOf } from './members/old-members.ts';
 import { OriginGuard } from './members/origin-guard.ts';
+import { describeOtherCluster } from './members/other-cluster.ts';
 import {
   areClientPortsClosed,
   isUsable,
@@ -45,7 +47,10 @@ import { createTrialReader } from './members/trial-reader.ts';
  */
 export interface EtcdProxy {
   readonly accept: Gateway['accept'];
-  /** Follows the cluster until `signal` aborts, then drains all connections. Call it once. */
+  /**
+   * Follows the cluster until `signal` aborts, then drains all connections. Call it once. With an epoch file, it may
+   * end earlier, and then rejects like {@link EpochPin.run}.
+   */
   run(signal: AbortSignal): Promise<void>;
   status(): Omit<ProxyStatus, 'listen'>;
 }
@@ -64,6 +69,10 @@ export interface ProxyOptions
   readonly keeper: CertificateKeeper | null;
   /** Called when the addresses may have changed. */
   readonly save: (known: SavedMembers) => void;
+  /** The path of the file that `save` writes. */
+  readonly savedView?: string;
+  /** If it is set, the proxy serves only one epoch. */
+  readonly epochFile?: EpochFile | undefined;
 }
 
 /** How long a starting proxy waits for its sources before it relies on the saved view. */
@@ -78,6 +87,13 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
   const board = new SourceBoard(log);
   let saved = options.saved;
   const guard = options.old && new OriginGuard(log);
+  let loggedCluster: string | null = null;
+  const logOtherCluster = (): void => {
+    const other = table.otherCluster;
+    if (other === null || other.cluster === loggedCluster) return;
+    loggedCluster = other.cluster;
+    log.error(describeOtherCluster(other, options.savedView));
+  };
   const table: MemberTable = new MemberTable({
     ...options,
     guard,
@@ -85,6 +101,7 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
     onChange: () => {
       checkNewMembers();
       gateway.review();
+      logOtherCluster();
       if (table.known === saved) return;
       const [view, before] = [table.known.view, saved?.view];
       if (view && (!before || compareViews(view, before) !== 0)) keeper?.hurry();
@@ -92,14 +109,27 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
       options.save(saved);
     },
   });
-  const gateway = new Gateway({ ...options, clock, routing: () => table.routing() });
+  const ask: MemberChecksOptions['ask'] = (address, wait, signal) =>
+    address.oldCluster === undefined
+      ? askMember({ ...options, clock }, address, wait, signal)
+      : askOldMember({ ...options, clock }, address, signal);
+  const pin =
+    options.epochFile &&
+    new EpochPin({
+      clock,
+      file: options.epochFile,
+      routing: () => table.routing(),
+      ask: (address, signal) => ask(address, null, signal),
+    });
+  const gateway = new Gateway({
+    ...options,
+    clock,
+    routing: () => (pin ?? table).routing(),
+    confirms: pin && ((member) => pin.confirms(member)),
+  });
   const checkNewMembers = createMemberChecks(
     {
-      ...{ clock, log, table, id },
-      ask: (address, wait, signal) =>
-        address.oldCluster === undefined
-          ? askMember({ ...options, clock }, address, wait, signal)
-          : askOldMember({ ...options, clock }, address, signal),
+      ...{ clock, log, table, id, ask },
       isHealthy: async (address, signal) =>
         address.oldCluster === undefined && (await isEtcdHealthy(options, address, signal)),
       awaitAnswers: () => gateway.awaitAnswers(),
@@ -119,6 +149,7 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
       (url) => url != null,
     ),
     framework: sources.frameworkName,
+    cluster: table.known.followed?.cluster ?? table.known.view?.cluster,
   });
   const forward = async (signal: AbortSignal): Promise<void> => {
     while (!signal.aborted) {
@@ -146,6 +177,10 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
         };
       };
       const discovery = { ...sources, clock, transport, table, board, report };
+      const unpinned = new AbortController();
+      const pinning = pin?.run(ended.signal);
+      pinning?.catch(() => unpinned.abort());
+
       checkNewMembers();
       await Promise.all([
         ...[watchZooKeeper, pollScheduler, pollDns, pollMaster].map((loop) => loop(discovery, ended.signal)),
@@ -153,11 +188,12 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
         options.old && guard?.run(options.old, clock, ended.signal),
         trial.run(ended.signal),
         keeper?.run(schedulersToAsk, proofByMembers(options, table), ended.signal),
-        forward(signal).finally(() => ended.abort()),
+        forward(AbortSignal.any([signal, unpinned.signal])).finally(() => ended.abort()),
       ]);
+      await pinning;
     },
     status: () => {
-      const { warnings, ...described } = describeTable(table);
+      const { warnings, ...described } = describeTable(table, (pin ?? table).routing(), options.savedView);
       const certificate = keeper?.status();
       return {
         ...described,
@@ -170,10 +206,14 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
   };
 }
 
-function describeTable(table: MemberTable): Omit<ProxyStatus, 'listen' | 'sources' | 'connections'> {
-  const routing = table.routing();
-  const { followed } = routing;
+function describeTable(
+  table: MemberTable,
+  routing: Routing,
+  savedView: string | undefined,
+): Omit<ProxyStatus, 'listen' | 'sources' | 'connections'> {
+  const { followed } = table.routing();
   const { view } = table.known;
+  const { otherCluster } = table;
   const members = routing.members.map((member) => describeMember(member, routing));
   return {
     ready: members.some(({ usable }) => usable),
@@ -182,6 +222,7 @@ function describeTable(table: MemberTable): Omit<ProxyStatus, 'listen' | 'source
       epoch: followed.epoch,
       clusterId: followed.clusterId,
     },
+    ...(otherCluster && { otherCluster }),
     view: view && {
       framework: view.framework,
       epoch: view.epoch,
@@ -191,6 +232,7 @@ function describeTable(table: MemberTable): Omit<ProxyStatus, 'listen' | 'source
     },
     members,
     warnings: [
+      ...(otherCluster === null ? [] : [describeOtherCluster(otherCluster, savedView)]),
       ...(table.originWarning === null ? [] : [table.originWarning]),
       ...holdWarningsOf(routing),
       ...warningsOf(table),
@@ -218,6 +260,7 @@ function cutOffCauseOf(table: MemberTable, keeper: CertificateKeeper | null): Cu
   const routing = table.routing();
   if (routing.members.some((member) => isUsable(stateOf(member, routing))))
     return areClientPortsClosed(routing) ? 'client-ports' : null;
+  if (table.otherCluster?.from != null) return 'other-cluster';
   if (table.originWarning !== null) return 'other-origin';
   if (keeper === null) return isClosed(table) ? 'no-token' : 'no-member';
   return keeper.accessTo(isClosed(table)).kind === 'none' ? 'no-certificate' : 'no-member';
@@ -232,9 +275,8 @@ function tokenWarnings(table: MemberTable): string[] {
 
 function warningsOf({ ignored, known }: MemberTable): string[] {
   if (ignored === null) return [];
-  const what =
-    ignored.cluster === known.view?.cluster
-      ? `${ignored.epoch === known.followed?.epoch ? 'another cluster ID for' : 'the earlier'} epoch ${ignored.epoch}`
-      : `a second cluster (${ignored.cluster}) while the first one still runs`;
-  return [`a source reports ${what}; to follow it, stop the proxy, delete its saved view and start it again`];
+  const what = ignored.epoch === known.followed?.epoch ? 'another cluster ID for' : 'the earlier';
+  return [
+    `a source reports ${what} epoch ${ignored.epoch}; to follow it, stop the proxy, delete its saved view and start it again`,
+  ];
 }

@@ -10,6 +10,7 @@ import { OptionsError } from '../protocol/options/option-sources.ts';
 import { RecordError } from '../protocol/record/stored-record.ts';
 import { OrderKeyError } from '../protocol/signature.ts';
 import { TASK_EXIT } from '../protocol/task-exit.ts';
+import { ProxyError } from '../proxy/proxy-error.ts';
 import { ZooKeeperError } from '../zookeeper/errors.ts';
 import { ArtifactError } from './artifact/artifact-contents.ts';
 import { EtcdAccessError } from './http/etcd-access-error.ts';
@@ -36,6 +37,8 @@ export const EXIT = {
   frozen: 10,
   fewOpenFiles: TASK_EXIT.fewOpenFiles,
   otherCluster: 14,
+  /** The clients of a proxy with `--one-epoch` must be restarted. */
+  newEpoch: 15,
   /** An unexpected error, which is a bug. */
   internal: 70,
 } as const;
@@ -54,6 +57,7 @@ export function exitCodeOf(error: unknown): ExitCode {
   if (error instanceof LocalMesosError) return LOCAL_CODES[error.code];
   if (error instanceof LocalTrialError) return trialCode(error);
   if (error instanceof ZooKeeperError) return EXIT.state;
+  if (error instanceof ProxyError && error.code === 'new-epoch') return EXIT.newEpoch;
   if (error instanceof RestoreError && isBadInput(error)) return EXIT.badOptions;
   if (error instanceof SchedulerClientError && error.code === 'token-unreadable') return EXIT.badOptions;
   return error instanceof CodedError || systemErrorHint(error) !== null ? EXIT.failed : EXIT.internal;

@@ -67,12 +67,15 @@ test('kube-apiserver keeps its objects and its watchers through every failure', 
     );
     expect(lost.filter((ack) => !isReported(ack, report))).toEqual([]);
   };
-  const apiserver = plane.pids('kube-apiserver');
   const failures = failuresOf(trial, plane, startScheduler, () =>
     plane.api.request('GET', app.healthChecks[0].path, undefined, ''),
   );
-  for (const [name, failure] of Object.entries(failures)) await survive(name, failure);
-  expect(plane.pids('kube-apiserver')).toEqual(apiserver);
+  for (const [name, failure] of Object.entries(failures)) {
+    const [apiserver, epoch] = [plane.pids('kube-apiserver').join(), trial.record().epoch.number];
+    await survive(name, failure);
+    const isRestarted = plane.pids('kube-apiserver').join() !== apiserver;
+    expect(isRestarted, name).toBe(trial.record().epoch.number > epoch);
+  }
 
   await survive('every program of the control plane is killed while the scheduler is away', async () => {
     await trial.scheduler().kill();

@@ -1,21 +1,20 @@
-import { execFileSync, spawn } from 'node:child_process';
-import { existsSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, type TestContext, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { runCli } from '../cli/run-cli.ts';
 import { releaseOf } from '../operations/releases.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { type OldPki, pkiIn, startMovingProxy, startOldCluster } from '../recovery/old-etcd.ts';
 import { startRecoveryTrial } from '../recovery/trial.ts';
-import { clock, freePorts, until } from '../wait.ts';
+import { clock, until } from '../wait.ts';
 import { startConfigMaps } from './config-maps.ts';
 import { KUBERNETES_DIR, makeSecrets, skipWithoutKubernetes } from './control-plane.ts';
-import { createKubeClient, type KubeClient } from './kube-client.ts';
+import type { KubeClient } from './kube-client.ts';
+import { CONTROLLERS, startKubernetes } from './own-control-plane.ts';
 import { isRunning } from './processes.ts';
 
 /* Follows docs/migrate.md for a control plane as kubeadm sets it up, with the default timing of its elections. */
-
-const CONTROLLERS = ['kube-controller-manager', 'kube-scheduler'];
 
 /** Not every installation of Kubernetes has kubeadm. */
 function kubeadmPki(directory: string): OldPki {
@@ -38,44 +37,6 @@ function kubeadmPki(directory: string): OldPki {
     peer: at('etcd/peer'),
     client: at('apiserver-etcd-client'),
   };
-}
-
-async function startKubernetes(
-  context: TestContext,
-  secrets: string,
-  etcdFlags: string,
-  names = CONTROLLERS,
-) {
-  const run = (program: string, flags: string): number => {
-    const log = openSync(join(secrets, `${program}.log`), 'a');
-    const child = spawn(join(KUBERNETES_DIR, program), flags.split(/\s+/), {
-      cwd: secrets,
-      stdio: ['ignore', log, log],
-    });
-    context.onTestFinished(() => void child.kill('SIGKILL'));
-    return child.pid ?? 0;
-  };
-  const [port = 0] = await freePorts(1);
-  const apiserver = run(
-    'kube-apiserver',
-    `${etcdFlags} --secure-port=${port} --bind-address=127.0.0.1 --advertise-address=127.0.0.1
-    --tls-cert-file=apiserver.pem --tls-private-key-file=apiserver.pem --client-ca-file=ca.crt
-    --service-account-key-file=service-account.key --service-account-signing-key-file=service-account.key
-    --service-account-issuer=https://kubernetes.default.svc.cluster.local --service-cluster-ip-range=10.96.0.0/12`,
-  );
-  const api = createKubeClient(port, secrets);
-  await until(
-    'kube-apiserver',
-    PHASE_MS_MAX,
-    async () => (await api.request('GET', '/readyz')).status === 200,
-  );
-  const config = readFileSync(join(secrets, 'admin.yaml'), 'utf8').replace(
-    /https:[^"]*/,
-    `https://127.0.0.1:${port}`,
-  );
-  writeFileSync(join(secrets, 'local.yaml'), config);
-  const controllers = names.map((name) => run(name, '--kubeconfig=local.yaml --secure-port=0'));
-  return { api, pids: [apiserver, ...controllers] };
 }
 
 interface Lease {

@@ -64,6 +64,7 @@ test('a pod keeps serving while etcd and the control plane fail', async (context
     await etcd.hosts.replace(leader);
     await etcd.settled('a replacement', ({ seats }) => seats.every(({ id }) => id !== leader.id));
   });
+  expect(programs('kube-apiserver')).toEqual(apiserver);
   await survive('majority-lost', async () => {
     const [leader, follower] = await etcd.members();
     const { epoch } = etcd.record();
@@ -73,8 +74,9 @@ test('a pod keeps serving while etcd and the control plane fail', async (context
     await until('the controllers to lose their leases', STEP_MS_MAX, () => !leaders.some(isRunning));
     await etcd.hosts.replace(leader, follower);
     await etcd.recovered(epoch.number + 1);
+    await until('kube-apiserver to be ended', STEP_MS_MAX, () => !apiserver.some(isRunning));
+    await until('its successor to serve', STEP_MS_MAX, () => trial.kubectl('get', '--raw=/readyz'));
   });
-  expect(programs('kube-apiserver')).toEqual(apiserver);
   await survive('control-plane-moved', async () => {
     await etcd.mesos.killHost(trial.agentOf(plane));
     await trial.startControlPlane('control-2');

@@ -39,7 +39,7 @@ function start(context: TestContext, trust: Trust | null, saved: Held | null = n
   const ended = new AbortController();
   context.onTestFinished(() => ended.abort());
   void keeper.run(
-    () => ({ schedulers: ['spoofed', 'real'], framework: 'etcd' }),
+    () => ({ schedulers: ['spoofed', 'real'], framework: 'etcd', cluster: 'ours' }),
     async () => world.areMembersWith,
     ended.signal,
   );
@@ -51,6 +51,25 @@ function start(context: TestContext, trust: Trust | null, saved: Held | null = n
     access: () => [keeper.accessTo(false).kind, keeper.accessTo(true).kind],
   };
 }
+
+test.for([
+  [OPEN, CLOSED],
+  [CLOSED, OPEN],
+  [CLOSED, { ...CLOSED, ca: second.ca, signer: second.id }],
+] as const)(
+  'the scheduler of another cluster changes nothing, although it knows the token (%#)',
+  async ([own, other], context) => {
+    const { world, keeper, pass, access } = start(context, { ...own, cluster: 'ours' });
+    await pass();
+    const before = [access(), world.saved, world.issued];
+
+    world.trust = { ...other, cluster: 'new' };
+    await pass();
+
+    expect([access(), world.saved, world.issued]).toEqual(before);
+    expect(keeper.status().warnings).toEqual([expect.stringContaining('real belongs to another cluster')]);
+  },
+);
 
 test('only the scheduler’s word allows plain connections, through a switch to TLS and back', async (context) => {
   const { world, keeper, pass, access } = start(context, null);

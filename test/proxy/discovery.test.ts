@@ -117,6 +117,25 @@ test('a proxy tells whether it can serve, but only to the scheduler of its own c
   expect(reports.get('http://first')).toBeUndefined();
 });
 
+test('a proxy tells a reinstalled cluster why it stays away, and goes on looking for its own', async () => {
+  const { clock, schedulers, outside, reports, proxy, usable, start } = world();
+  schedulers.set('http://first', viewOf(['a']));
+  start();
+  await clock.advance(1_000);
+
+  outside.areSupervisorsUp = false;
+  schedulers.set('http://first', viewOf(['x'], { cluster: 'new', clusterId: 'd1' }));
+  await clock.advance(60_000);
+  expect(reports.get('http://first')).toBe('test other-cluster');
+  expect(proxy.status()).toMatchObject({ ready: false, following: { cluster: 'ours' } });
+
+  outside.areSupervisorsUp = true;
+  outside.label = 'http://second';
+  schedulers.set('http://second', viewOf(['b'], { generation: 2 }));
+  await clock.advance(10_000);
+  expect([usable(), proxy.status().warnings]).toEqual([['b'], []]);
+});
+
 test('without a framework name, the proxy stays with the first framework that it finds', async () => {
   const given = {
     frameworkName: null,

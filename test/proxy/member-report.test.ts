@@ -2,7 +2,7 @@ import { createServer } from 'node:http';
 import { expect, test } from 'vitest';
 import type { MemberStatus } from '../../src/protocol/member-status.ts';
 import { bareAddress } from '../../src/proxy/members/address.ts';
-import { askMember, isEtcdHealthy } from '../../src/proxy/members/member-report.ts';
+import { askEtcd, askMember, isEtcdHealthy } from '../../src/proxy/members/member-report.ts';
 import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 import { serve, supervisorStatus } from './fake-member.ts';
@@ -60,6 +60,7 @@ test.for([
       memberId: '1',
       leaderId: '7',
       raftTerm: '2',
+      raftIndex: '4',
       isLearner: false,
       errors: [],
     });
@@ -73,6 +74,20 @@ test.for([
     expect(report).toMatchObject({ health, reads: { passAgeMs } });
   },
 );
+
+test.for([
+  ['was written from the start', 500, 510, false],
+  ['was recovered', 500, 10, true],
+  ['was recovered with authentication', 500, 2 * 2 ** 40 + 10, true],
+] as const)('an etcd whose data %s', async ([, revision, raftIndex, beganWithData]) => {
+  const ids = { clusterId: '1', memberId: '1', leaderId: null, raftTerm: '2', isLearner: false, errors: [] };
+  const status = async () => ({ ...ids, revision: String(revision), raftIndex: String(raftIndex) });
+  const etcd = { status, confirmQuorum: async () => [], rightsOf: async () => [], close: () => undefined };
+
+  const report = await askEtcd(etcd, 'http://a:2379', clock, new AbortController().signal);
+
+  expect(report.beganWithData).toBe(beganWithData);
+});
 
 test.for([
   ['NOSPACE', true],

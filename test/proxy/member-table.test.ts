@@ -1,80 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { compareViews, type EndpointView } from '../../src/protocol/api/endpoint-view.ts';
-import { bareAddress, socketAddressOf } from '../../src/proxy/members/address.ts';
+import { bareAddress } from '../../src/proxy/members/address.ts';
 import type { MemberReport } from '../../src/proxy/members/member-report.ts';
-import {
-  CLUSTER_GONE_MS,
-  MemberTable,
-  type MemberTableOptions,
-} from '../../src/proxy/members/member-table.ts';
-import {
-  evictionOf,
-  type KnownMember,
-  LEADERLESS_MS_MAX,
-  mustDivert,
-  PAUSE_MS_MAX,
-  pickMember,
-  stateOf,
-} from '../../src/proxy/members/routing.ts';
-import { silentLogger } from '../silent-logger.ts';
+import { LEADERLESS_MS_MAX, mustDivert, PAUSE_MS_MAX } from '../../src/proxy/members/routing.ts';
 import { reportOf, viewMember, viewOf } from './samples.ts';
-
-const ABC = ['a', 'b', 'c'];
-const nameOf = ({ address }: KnownMember): string => socketAddressOf(address.client).host;
-
-function world(options: Partial<MemberTableOptions> = {}) {
-  let nowMs = 100_000;
-  const clock = { wallMs: () => nowMs, monotonicMs: () => nowMs, sleep: () => Promise.resolve() };
-  const table = new MemberTable({
-    clock,
-    log: silentLogger,
-    saved: null,
-    localHosts: [],
-    zone: null,
-    onChange: () => undefined,
-    onNewLeader: () => undefined,
-    ...options,
-  });
-  const member = (name: string): KnownMember => {
-    const found = table.routing().members.find((one) => nameOf(one) === name);
-    if (found === undefined) throw new Error(`${name} is not in the table`);
-    return found;
-  };
-  return {
-    table,
-    member,
-    pass: (durationMs: number) => {
-      nowMs += durationMs;
-    },
-    offer: (view: EndpointView) => table.offerView(view, 'scheduler'),
-    /** @param changes `null` for a supervisor that does not respond */
-    check: (names: readonly string[], changes: Partial<MemberReport> | null = {}) => {
-      for (const name of names)
-        table.noteCheck(
-          member(name),
-          changes === null ? { problem: 'refused' } : { report: reportOf(name, changes) },
-          nowMs,
-        );
-    },
-    state: (name: string) => stateOf(member(name), table.routing()),
-    eviction: (one: KnownMember, clusterId = 'c1') => evictionOf(one, clusterId, table.routing()),
-    /** Opens connections and returns where they went. A dash is a client that has to wait. */
-    connect: (count: number) =>
-      Array.from({ length: count }, () => {
-        const picked = pickMember(table.routing(), new Set());
-        if (picked !== null) picked.connections += 1;
-        return picked === null ? '-' : nameOf(picked);
-      }).join(''),
-  };
-}
-
-function healthy(options: Partial<MemberTableOptions> = {}) {
-  const made = world(options);
-  made.offer(viewOf(ABC));
-  made.check(ABC);
-  return made;
-}
+import { ABC, healthy, nameOf, world } from './table-world.ts';
 
 const savedWith = (view: EndpointView) => ({ saved: { view, dns: [], master: [] } });
 
@@ -350,28 +281,6 @@ describe('a saved view', () => {
     check(['c'], null);
     expect(connect(1)).toBe('-');
   });
-
-  test('gives way to a reinstalled cluster as soon as its own members prove to be gone', () => {
-    const { offer, check, connect } = world(savedWith(viewOf(ABC, { epoch: 5 })));
-    offer(viewOf(['d'], { cluster: 'new' }));
-    check(ABC, null);
-    check(['d'], { cluster: 'new' });
-    expect(connect(1)).toBe('d');
-  });
-});
-
-test('a second cluster with the same name is followed only when the first is gone', () => {
-  const { table, offer, check, pass, connect } = healthy();
-  offer(viewOf(['d'], { cluster: 'second', epoch: 7 }));
-  pass(CLUSTER_GONE_MS);
-  check(['a']);
-  expect([connect(1), table.ignored?.cluster]).toEqual(['a', 'second']);
-  pass(CLUSTER_GONE_MS - 1);
-  check(ABC, null);
-  expect(table.known.view?.cluster).toBe('ours');
-  pass(1);
-  check(['a'], null);
-  expect([table.known.view?.cluster, table.ignored]).toEqual(['second', null]);
 });
 
 describe('addresses without a view', () => {
@@ -404,7 +313,7 @@ describe('addresses without a view', () => {
     const { check, connect } = fromDns(false);
     const direct = { cluster: null, epoch: null };
     check(['a', 'b'], { ...direct, clusterId: 'c1', revision: 10n });
-    check(['c'], { ...direct, clusterId: 'c2', revision: 1_000_000_010n });
+    check(['c'], { ...direct, clusterId: 'c2', revision: 1_000_000_010n, beganWithData: true });
     expect(connect(2)).toBe('cc');
     check(['c'], null);
     expect(connect(1)).toBe('-');

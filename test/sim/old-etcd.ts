@@ -82,6 +82,7 @@ export function createOldEtcd(
     dbSizeBytes: 0,
     dbSizeInUseBytes: 0,
     ...{ clusterId: CLUSTER_ID, memberId: idOf(url), version: '3.4.23', raftTerm: '2', isLearner: false },
+    raftIndex: String(store.revision),
     leaderId: old.hasQuorum ? 'b' : null,
     revision: String(store.revision - Number(url === old.damaged && old.isBehind)),
     errors: alarmsOf(store).map(

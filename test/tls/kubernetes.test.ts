@@ -35,7 +35,7 @@ const KUBERNETES = {
   'scheduler-args': '--leader-elect=false',
 };
 
-test('kube-apiserver needs no restart and no certificate', async (context) => {
+test('kube-apiserver needs no certificate, and is restarted only for a new epoch', async (context) => {
   skipWithoutKubernetes(context);
   const etcd = releaseFrom(context, 5);
   const trial = await startRecoveryTrial(context, { agents: 4 });
@@ -54,7 +54,6 @@ test('kube-apiserver needs no restart and no certificate', async (context) => {
   const dnsServer = (await startMesosNames(context, trial.mesos)).address;
   const plane = await startControlPlane(context, app, { directory, secrets, dnsServer });
   const processes = () => [plane.pids('kube-apiserver'), plane.pids('--listen-client-urls')];
-  const before = processes();
   const first = await certificateOf(plane);
   const maps = await startConfigMaps(context, () => plane.api, 1);
   const ledger = await startLedger(trial);
@@ -85,6 +84,7 @@ test('kube-apiserver needs no restart and no certificate', async (context) => {
   for (const [name, event] of Object.entries(events)) {
     await trial.awaitArchived(await ledger.nextRevision());
     const sinceMs = clock.wallMs();
+    const before = processes();
     const report = await event();
     await maps.awaitWrites();
     await trial.inStage('closed');
@@ -93,13 +93,13 @@ test('kube-apiserver needs no restart and no certificate', async (context) => {
       `${name}: ${(maps.longestPauseMs(sinceMs) / 1000).toFixed(1)} s without writes, ${lost.length} lost`,
     );
     expect(lost.filter((ack) => !isReported(ack, report))).toEqual([]);
+    if (report === undefined) expect(processes(), name).toEqual(before);
   }
 
   await until('the first certificate to expire', PHASE_MS_MAX, () => clock.wallMs() > first.notAfterMs);
   const asProxy = etcdctlOf(etcd, `--endpoints=${(await readProxyStatus(plane.proxyUrl)).listen.join()}`);
   expect(await asProxy('auth status')).toContain('Authentication Status: true');
   expect(await asProxy('user list')).toBe('kubernetes\nroot\n');
-  expect(processes()).toEqual(before);
 });
 
 /** A second writer, which uses neither Kubernetes nor the proxy. */

@@ -33,6 +33,7 @@ export interface ProxyFlags extends Partial<MoveOptions> {
   readonly proxyTokenFile?: string;
   readonly listenMetricsUrls?: Endpoint;
   readonly dataDir?: string;
+  readonly oneEpoch?: string;
   readonly zone?: string;
   readonly maxConnections: number;
   readonly allowOrigins?: readonly string[];
@@ -144,6 +145,11 @@ function createOptions(): readonly Option[] {
         'Web pages that may use etcd, such as https://admin.example, or * for all (default: none)',
         listOf(parseOrigin),
       ),
+      option(
+        '--one-epoch <path>',
+        'Serve only the epoch in this file, which the proxy creates, and exit with 15 after a recovery or a restore (default: follow every epoch)',
+        parsePath,
+      ),
     ]),
     ...group('Metrics and the log:', [
       option(
@@ -233,6 +239,7 @@ export function roleOptionsOf(flags: ProxyFlags, environment: Environment): Prox
     tokenFile: flags.proxyTokenFile ?? null,
     statusAddress: flags.listenMetricsUrls ?? null,
     dataDir: flags.dataDir ?? null,
+    epochFile: flags.oneEpoch,
     zone: flags.zone ?? null,
     connectionsMax: flags.maxConnections,
     allowedOrigins: flags.allowOrigins ?? [],

@@ -55,7 +55,13 @@ export function trustOf(
 ): Trust {
   const members =
     trusted !== undefined && 'ca' in trusted && ca?.includes(trusted.ca) !== true ? trusted.ca : '';
-  return { framework: view.framework.name, ca: ca && members + ca, signer, allowsPlain: needsPlain(view) };
+  return {
+    framework: view.framework.name,
+    cluster: view.cluster ?? undefined,
+    ca: ca && members + ca,
+    signer,
+    allowsPlain: needsPlain(view),
+  };
 }
 
 /**

@@ -18,6 +18,7 @@ const CAUSES: ReadonlyMap<string, string> = new Map<CutOffCause, string>([
   ['no-member', 'finds no usable member'],
   ['client-ports', 'cannot connect to the client ports'],
   ['other-origin', 'has a --move-from that this cluster did not come from'],
+  ['other-cluster', 'keeps to another cluster of this name, until etcd-mesos start is run on its host'],
 ]);
 
 export interface HeardReport extends ProxyReport {

@@ -31,7 +31,7 @@ export async function awaitRead(
 ): Promise<{ readonly absence: string | null } | Exit> {
   const { clock } = waiter;
   const report = waiter.createReport();
-  const startMs = clock.monotonicMs();
+  let startMs = clock.monotonicMs();
   const waitsForRead = `for a read through ${service}`;
   let revokedAtMs: number | null = null;
   let failure: string | null = null;
@@ -64,9 +64,12 @@ export async function awaitRead(
     if (failure === null) return { absence: null };
 
     const waitedMs = clock.monotonicMs() - startMs;
-    if (!hasForgotten && waitedMs > STALE_VIEW_MS && isHeldByView(status) && options.dataDir !== null) {
-      hasForgotten = true;
+    const why = whyHeldByView(status);
+    if (!hasForgotten && waitedMs > STALE_VIEW_MS && why !== null && options.dataDir !== null) {
+      say(`${service} ${why}`);
       await forgetView(service, options, waiter);
+      hasForgotten = true;
+      startMs = clock.monotonicMs();
       continue;
     }
 
@@ -81,18 +84,19 @@ export async function awaitRead(
   }
 }
 
-/** A proxy that has outlived a site may know a later epoch than the backups did. */
-function isHeldByView(status: ProxyStatus | null): boolean {
-  if (status === null || status.ready) return false;
+/** Says why the proxy's saved view keeps it from the cluster that its sources name, or returns `null`. */
+function whyHeldByView(status: ProxyStatus | null): string | null {
+  if (status === null || status.ready) return null;
+  if (status.otherCluster?.from != null)
+    return 'keeps to a cluster of which no member serves, and has found another. It will follow that one, so restart its clients.';
 
+  // A proxy that has outlived a site may know a later epoch than the backups did.
   const hasScheduler = status.sources.some(({ name, state }) => name === 'scheduler' && state === 'ok');
-  return hasScheduler && status.warnings.some(reportsPassedOverEpoch);
+  if (!hasScheduler || !status.warnings.some(reportsPassedOverEpoch)) return null;
+  return 'waits for an epoch of which no member serves, and the scheduler has another. It will follow that one.';
 }
 
 async function forgetView(service: string, options: ProxyRoleOptions, waiter: Waiter): Promise<void> {
-  say(
-    `${service} waits for an epoch of which no member serves, and the scheduler has another. It will follow that one.`,
-  );
   const steps = [
     commandStep('systemctl', 'stop', service),
     removeStep(savedViewPathOf(options)),

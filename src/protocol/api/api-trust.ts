@@ -18,6 +18,8 @@ export const API_SERVER_NAME = 'api.etcd-mesos.internal';
 
 export const trustSchema = z.object({
   framework: z.string(),
+  /** The cluster's UUID. Absent up to release 0.9. */
+  cluster: z.string().optional(),
   /** The PEM certificates to trust for the API, or `null` if the scheduler has no certificate for the name above. */
   ca: z.string().nullable(),
   /** The ID of the CA that signs new certificates. */

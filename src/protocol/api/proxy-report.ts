@@ -7,7 +7,13 @@
 /** Has the proxy's random ID. If the proxy cannot serve, a space and a {@link CutOffCause} follow. */
 export const PROXY_REPORT_HEADER = 'x-etcd-mesos-proxy';
 
-export type CutOffCause = 'no-token' | 'no-certificate' | 'no-member' | 'client-ports' | 'other-origin';
+export type CutOffCause =
+  | 'no-token'
+  | 'no-certificate'
+  | 'no-member'
+  | 'client-ports'
+  | 'other-origin'
+  | 'other-cluster';
 
 export interface ProxyReport {
   readonly id: string;

@@ -47,6 +47,14 @@ const sourceStatusSchema = z.object({
 });
 export type SourceStatus = z.infer<typeof sourceStatusSchema>;
 
+const otherClusterSchema = z.object({
+  /** Its UUID, or its etcd cluster ID if no supervisor is known. */
+  cluster: z.string(),
+  /** The source that has named it. `null` if it only answers at the address of one of the proxy's own members. */
+  from: z.string().nullable(),
+});
+export type OtherCluster = z.infer<typeof otherClusterSchema>;
+
 export const proxyStatusSchema = z.object({
   /** Whether at least one member is usable. */
   ready: z.boolean(),
@@ -57,6 +65,8 @@ export const proxyStatusSchema = z.object({
   following: z
     .object({ cluster: z.string().nullable(), epoch: count.nullable(), clusterId: z.string().nullable() })
     .nullable(),
+  /** Present if the proxy has found a cluster in the place of its own, as after a reinstall. It does not follow it. */
+  otherCluster: otherClusterSchema.optional(),
   /** The newest endpoint view, or `null` if the proxy has never had one. */
   view: z
     .object({

@@ -14,6 +14,8 @@ const url = z.string().regex(/^https?:\/\//, 'must be a URL');
 
 /** How far the revision is raised if writes may have been lost (invariant S7). */
 export const REVISION_BUMP = 1_000_000_000n;
+/** More Raft entries than an epoch has: 10,000 a second for three years. An epoch's log begins near a multiple of it. */
+export const EPOCH_INDEXES = 2 ** 40;
 
 /** A point in the cluster's archive. `target` is `head`, a revision or a time, as for `restore --to`. */
 export const archivePointSchema = z.object({

@@ -58,7 +58,12 @@ export type Access =
   | { readonly kind: 'none'; readonly why: string };
 
 /** Where to ask, and whose answer to accept. If `framework` is `null`, the proxy stays with the first one. */
-type Wanted = () => { readonly schedulers: readonly string[]; readonly framework: string | null };
+interface Wanted {
+  readonly schedulers: readonly string[];
+  readonly framework: string | null;
+  /** Absent until the proxy follows a cluster. */
+  readonly cluster?: string | undefined;
+}
 
 /** Whether a member serves the holder of this identity, or with `null`, whether the members need none. */
 export type Accepts = (identity: Identity | null, signal: AbortSignal) => Promise<boolean>;
@@ -142,7 +147,7 @@ export class CertificateKeeper {
   }
 
   /** Keeps the certificate current until `signal` aborts. */
-  async run(wanted: Wanted, accepts: Accepts, signal: AbortSignal): Promise<void> {
+  async run(wanted: () => Wanted, accepts: Accepts, signal: AbortSignal): Promise<void> {
     this.#accepts = accepts;
     let askedAtMs = Number.NEGATIVE_INFINITY;
     let failures = 0;
@@ -150,10 +155,10 @@ export class CertificateKeeper {
       const isUrgent = failures > 0 || this.#isDue();
       const pauseMs = isUrgent ? backoffMs(Math.max(1, failures), RETRY_MS, ASK_EVERY_MS) : ASK_EVERY_MS;
       const waitedMs = this.#ports.clock.monotonicMs() - askedAtMs;
-      const { schedulers, framework } = wanted();
-      if (schedulers.length > 0 && waitedMs >= (this.#isHurried ? RETRY_MS : pauseMs)) {
+      const whom = wanted();
+      if (whom.schedulers.length > 0 && waitedMs >= (this.#isHurried ? RETRY_MS : pauseMs)) {
         this.#isHurried = false;
-        await this.#askEach(schedulers, framework, signal);
+        await this.#askEach(whom, signal);
         askedAtMs = this.#ports.clock.monotonicMs();
         failures = this.#problem === null ? 0 : failures + 1;
       }
@@ -162,16 +167,12 @@ export class CertificateKeeper {
     }
   }
 
-  async #askEach(
-    schedulers: readonly string[],
-    framework: string | null,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async #askEach(wanted: Wanted, signal: AbortSignal): Promise<void> {
     const problems: string[] = [];
     let revoked: string | null = null;
-    for (const url of new Set(schedulers)) {
+    for (const url of new Set(wanted.schedulers)) {
       try {
-        await this.#ask(url, framework ?? this.#held?.trust.framework ?? null, signal);
+        await this.#ask(url, wanted, signal);
         this.#problem = null;
         return;
       } catch (error) {
@@ -188,11 +189,12 @@ export class CertificateKeeper {
     this.#revoked = revoked;
   }
 
-  async #ask(url: string, framework: string | null, signal: AbortSignal): Promise<void> {
+  async #ask(url: string, wanted: Wanted, signal: AbortSignal): Promise<void> {
     const timed = <T>(work: (within: AbortSignal) => Promise<T>): Promise<T> =>
       withDeadline(this.#ports.clock, REQUEST_MS_MAX, signal, work);
     const token = await this.#ports.readToken();
     const trust = await timed((within) => this.#ports.readTrust(url, token, within));
+    const framework = wanted.framework ?? this.#held?.trust.framework ?? null;
     if (framework !== null && trust.framework !== framework) {
       const message = `${url} belongs to the framework ${trust.framework}, not to ${framework}`;
       throw new ProxyError('wrong-framework', message);
@@ -200,6 +202,8 @@ export class CertificateKeeper {
     const { ca, allowsPlain } = trust;
     // The scheduler knows no members yet, as while it rebuilds a lost record. What it said before still holds.
     if (allowsPlain === null) return;
+    if (wanted.cluster !== undefined && (trust.cluster ?? wanted.cluster) !== wanted.cluster)
+      throw new ProxyError('wrong-cluster', `${url} belongs to another cluster`);
     const old = this.#held?.own ?? null;
     this.#keep({ trust: { ...trust, ca: this.identity()?.ca ?? ca }, own: old });
     if (ca === null) {

@@ -3,7 +3,7 @@ import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import { isHolding } from '../members/routing.ts';
 import { readJson } from '../read-json.ts';
-import { type Discovery, endpointsSchema, viewIn } from './sources.ts';
+import { type Discovery, endpointsSchema, offerView, viewIn } from './sources.ts';
 
 const POLL_MS = 500;
 /** A cut-over goes on when this proxy reports that it holds all requests. */
@@ -24,6 +24,7 @@ export async function pollScheduler(discovery: Discovery, signal: AbortSignal): 
   const { clock, board, table, schedulers, master } = discovery;
   if (schedulers.length === 0 && master === null) return board.noteUnused('scheduler');
   let working: string | null = null;
+  const named = new Set<string>();
   let lookup: { count: number; dueAtMs: number; url: string | null; problems: string[] } = NO_LOOKUP;
 
   /** Tries the addresses in turn. Returns `null` on success, and otherwise the problems. */
@@ -32,7 +33,7 @@ export async function pollScheduler(discovery: Discovery, signal: AbortSignal): 
     for (const url of new Set(urls)) {
       if (url == null) continue;
       try {
-        await readView(discovery, url, signal);
+        await readView(discovery, url, named, signal);
         working = url;
         lookup = NO_LOOKUP;
         return null;
@@ -79,10 +80,16 @@ export async function pollScheduler(discovery: Discovery, signal: AbortSignal): 
 
 const NO_LOOKUP = { count: 0, dueAtMs: Number.NEGATIVE_INFINITY, url: null, problems: [] };
 
-async function readView(discovery: Discovery, base: string, signal: AbortSignal): Promise<void> {
+/** @param named the addresses whose last answer had the name of the proxy's framework */
+async function readView(
+  discovery: Discovery,
+  base: string,
+  named: Set<string>,
+  signal: AbortSignal,
+): Promise<void> {
   const { clock, transport, table, board } = discovery;
-  // Any other address may belong to another cluster's scheduler by now.
-  const headers = board.placeOf('scheduler') === base ? discovery.report() : {};
+  // Any other address may belong to another framework's scheduler by now.
+  const headers = named.delete(base) ? discovery.report() : {};
   const endpoints = await withDeadline(clock, REQUEST_MS_MAX, signal, (within) =>
     readJson(
       transport,
@@ -90,6 +97,9 @@ async function readView(discovery: Discovery, base: string, signal: AbortSignal)
       endpointsSchema,
     ),
   );
-  table.offerView(viewIn(endpoints, base, discovery), 'scheduler');
+  const view = viewIn(endpoints, base, discovery);
+  named.add(base);
+
+  offerView(table, view, 'scheduler', base);
   board.noteOk('scheduler', base);
 }

@@ -2,7 +2,7 @@ import { jsonOf } from '../../base/body.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { ProxyError } from '../proxy-error.ts';
-import { type Discovery, endpointsSchema, viewIn } from './sources.ts';
+import { type Discovery, endpointsSchema, offerView, viewIn } from './sources.ts';
 
 /** The delay before a retry. Also the interval for checking whether the view names a different ZooKeeper node. */
 const RETRY_MS = 500;
@@ -32,7 +32,7 @@ async function watchNode(discovery: Discovery, signal: AbortSignal): Promise<voi
       );
       const endpoints = endpointsSchema.safeParse(jsonOf(Buffer.from(data).toString('utf8')));
       if (!endpoints.success) throw new ProxyError('bad-response', `${address} holds no valid endpoints`);
-      table.offerView(viewIn(endpoints.data, address, discovery), 'zookeeper');
+      offerView(table, viewIn(endpoints.data, address, discovery), 'zookeeper', address);
       board.noteOk('zookeeper', address);
       await untilChanged(discovery, changed, isCurrent, signal);
     } catch (error) {

@@ -38,6 +38,12 @@ export interface Discovery extends Sources {
 /** The content of the ZooKeeper node and of `/v1/endpoints/client`. Earlier releases publish no view. */
 export const endpointsSchema = z.object({ view: endpointViewSchema.nullish() });
 
+/** Throws a {@link ProxyError} if the view is about another cluster, so that the proxy goes on looking for its own. */
+export function offerView(table: MemberTable, view: EndpointView, from: string, place: string): void {
+  const isOwn = table.offerView(view, from);
+  if (!isOwn) throw new ProxyError('wrong-cluster', `${place} belongs to another cluster`);
+}
+
 /**
  * Returns the view, or throws a {@link ProxyError} if it is missing or describes another framework. Without a
  * configured name, the proxy stays with the first framework that it has found.

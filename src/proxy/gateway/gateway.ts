@@ -35,6 +35,8 @@ export interface GatewayOptions {
   readonly old?: OldMembers | undefined;
   /** The web pages that may use etcd. Default: none. */
   readonly allowedOrigins?: readonly string[];
+  /** If it is set, a new connection carries no request until this has confirmed the member's epoch. */
+  readonly confirms?: ((member: KnownMember) => Promise<boolean>) | undefined;
 }
 
 /** How long a new client waits for a usable member. gRPC clients allow 20 seconds for connecting. */
@@ -82,6 +84,7 @@ export class Gateway {
   readonly #options: GatewayOptions;
   readonly #routes = new Set<Route>();
   readonly #waiting = new Set<Client>();
+  readonly #unconfirmed = new WeakSet<Link>();
   readonly #ended = {
     'old-epoch': 0,
     'leader-lost': 0,
@@ -137,7 +140,7 @@ export class Gateway {
       if (eviction !== null) this.#evict(route, eviction, routing.nowMs);
       else if (mustDivert(route.member, routing)) this.#divert(route, routing.nowMs);
       const isHeld = routing.leadership.holds(route.member, routing.nowMs);
-      for (const link of route.links) link.tick(routing.nowMs, isHeld);
+      for (const link of route.links) link.tick(routing.nowMs, isHeld || this.#unconfirmed.has(link));
     }
     for (const client of this.#waiting) if (isOverdue(client, routing)) this.#dispatch(client, new Set());
     this.#admit();
@@ -273,7 +276,7 @@ export class Gateway {
 
   #connect(client: Client, route: Route, tls: Target['tls'], tried: ReadonlySet<KnownMember>): void {
     const { member } = route;
-    const onEnd: LinkPorts['onEnd'] = (link, end) => {
+    const onEnd: LinkPorts['onEnd'] = (_, end) => {
       member.connections -= 1;
       route.links.delete(link);
       if (route.links.size === 0) this.#routes.delete(route);
@@ -287,6 +290,7 @@ export class Gateway {
     };
     const onConnected = (): void => {
       member.handshakes -= 1;
+      if (this.#unconfirmed.has(link)) void this.#confirm(link, member);
       this.#admit();
     };
     const onRefused = (): void => {
@@ -317,7 +321,21 @@ export class Gateway {
     };
     member.connections += 1;
     member.handshakes += 1;
-    route.links.add(new Link(client.socket, { ...socketAddressOf(member.address.client), tls }, ports));
+    const link: Link = new Link(client.socket, { ...socketAddressOf(member.address.client), tls }, ports);
+    route.links.add(link);
+    if (this.#options.confirms === undefined) return;
+
+    this.#unconfirmed.add(link);
+    link.tick(clock.monotonicMs(), true);
+  }
+
+  async #confirm(link: Link, member: KnownMember): Promise<void> {
+    const isConfirmed = await this.#options.confirms?.(member);
+    if (isConfirmed !== true) return link.close();
+
+    this.#unconfirmed.delete(link);
+    const { leadership, nowMs } = this.#options.routing();
+    link.tick(nowMs, leadership.holds(member, nowMs));
   }
 
   #routeTo(member: KnownMember, clusterId: string | null, isPlain: boolean): Route {

@@ -17,6 +17,9 @@ export const memberAddressSchema = z.object({
 });
 export type MemberAddress = z.infer<typeof memberAddressSchema>;
 
+/** A member stays the same when its scheme changes, and some sources do not know the scheme. */
+export const addressOf = ({ client }: MemberAddress): string => client.replace(/^https?:/, '');
+
 export function bareAddress(client: string, supervisorUrl: string | null): MemberAddress {
   return { client, supervisor: supervisorUrl, slot: null, seat: null, zone: null, draining: false };
 }
@@ -27,11 +30,11 @@ export function oldAddressesOf(
   own: readonly string[],
 ): readonly MemberAddress[] {
   if (old === undefined) return [];
-  const addressOf = (url: string): MemberAddress => ({ ...bareAddress(url, null), oldCluster: clusterId });
+  const oldAt = (url: string): MemberAddress => ({ ...bareAddress(url, null), oldCluster: clusterId });
   const unlisted = old.clients.some((url) => own.includes(url)) ? [] : own;
   return [
-    ...old.clients.map(addressOf),
-    ...unlisted.map((url) => ({ ...addressOf(url), isUnlisted: true as const })),
+    ...old.clients.map(oldAt),
+    ...unlisted.map((url) => ({ ...oldAt(url), isUnlisted: true as const })),
   ];
 }
 

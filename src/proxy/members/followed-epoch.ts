@@ -1,7 +1,10 @@
 import type { EndpointView } from '../../protocol/api/endpoint-view.ts';
 import { knowsLeader, type MemberReport } from './member-report.ts';
 
-/* Pure functions that decide which cluster and epoch the proxy follows. Within a cluster, the epoch never goes back. */
+/*
+ * Pure functions that decide which cluster and epoch the proxy follows. It keeps to its first cluster (rule D4), and the
+ * epoch never goes back.
+ */
 
 export interface FollowedEpoch {
   /** `cluster` and `epoch` are `null` if no supervisor is known. */
@@ -11,6 +14,20 @@ export interface FollowedEpoch {
   readonly clusterId: string | null;
   /** The highest revision seen. If no supervisor is known, the proxy compares revisions instead of epochs. */
   readonly revision: bigint;
+}
+
+type Claim = Pick<MemberReport, 'cluster' | 'epoch' | 'clusterId'> & Pick<EndpointView, 'origin'>;
+
+/** Whether a view, or a supervisor's report, is about the followed cluster. */
+export function isSameCluster(followed: FollowedEpoch | null, claim: Claim): boolean {
+  if (followed === null || claim.cluster === followed.cluster) return true;
+
+  // A move may be set up anew, and both clusters then stand for the same etcd.
+  const etcds = followed.epoch === 0 ? [claim.clusterId, claim.origin?.movedFrom] : [claim.clusterId];
+  if (followed.clusterId !== null && etcds.includes(followed.clusterId)) return true;
+
+  // The proxy has known only etcd itself, and a first epoch succeeds no other.
+  return followed.cluster === null && (claim.epoch ?? 0) > 1;
 }
 
 export function withView(followed: FollowedEpoch | null, view: EndpointView): FollowedEpoch {
@@ -35,15 +52,13 @@ export function isPassedOver(
 /**
  * Applies the members' latest reports. The proxy leaves the current epoch as soon as any supervisor reports a later
  * epoch.
- * @param mayChangeCluster whether the reports may select another cluster
  */
 export function withReports(
   followed: FollowedEpoch | null,
   reports: readonly MemberReport[],
-  mayChangeCluster: boolean,
 ): FollowedEpoch | null {
   const known = followed?.cluster ?? null;
-  const cluster = known === null || mayChangeCluster ? (commonestCluster(reports) ?? known) : known;
+  const cluster = known ?? commonestCluster(reports.filter((report) => isSameCluster(followed, report)));
   if (cluster === null) return byRevision(followed, reports);
   const before = cluster === known ? followed : null;
   // The supervisors of a move know the first epoch long before it is committed, but have its data only afterwards.
@@ -64,12 +79,13 @@ function commonestCluster(reports: readonly MemberReport[]): string | null {
 }
 
 /**
- * A later epoch never has a lower revision (invariant S7). The proxy does not switch clusters while its current cluster
+ * A later epoch begins with data, and never has a lower revision (invariant S7). The proxy does not leave an epoch that
  * has a leader.
  */
 function byRevision(followed: FollowedEpoch | null, reports: readonly MemberReport[]): FollowedEpoch | null {
   const serving = reports.filter(knowsLeader).toSorted((a, b) => Number(b.revision - a.revision));
-  const best = serving.find(({ clusterId }) => clusterId === followed?.clusterId) ?? serving[0];
+  const own = serving.find(({ clusterId }) => clusterId === followed?.clusterId);
+  const best = own ?? serving.find(({ beganWithData }) => followed === null || beganWithData);
   if (best === undefined || best.revision < (followed?.revision ?? 0n)) return followed;
   return { cluster: null, epoch: null, clusterId: best.clusterId, revision: best.revision };
 }

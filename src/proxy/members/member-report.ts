@@ -6,6 +6,7 @@ import type { Right } from '../../base/rights.ts';
 import type { MemberStatus, Probe } from '../../protocol/member-status.ts';
 import { type Members, MembersError, type StatusWait } from '../../protocol/members-port.ts';
 import { alarmsIn, isMoveAlarm } from '../../protocol/record/move.ts';
+import { EPOCH_INDEXES } from '../../protocol/recovery/jobs.ts';
 import { type ReadReport, readReportOf } from '../../protocol/serving.ts';
 import { servesTls } from '../../protocol/tls/member-tls.ts';
 import type { CertificateKeeper } from '../certificate/certificate-keeper.ts';
@@ -24,6 +25,8 @@ export interface MemberReport {
   /** The etcd cluster ID of the data in that epoch, or `null` if the member has none yet. */
   readonly clusterId: string | null;
   readonly revision: bigint;
+  /** Set if etcd was asked directly. `true` proves that the cluster did not begin empty. */
+  readonly beganWithData?: boolean;
   readonly health: Health;
   /** How long ago the supervisor observed `health`. */
   readonly ageMs: number;
@@ -66,7 +69,9 @@ type EtcdStatus = Pick<Probe, 'clusterId' | 'memberId' | 'revision' | 'leaderId'
 
 /** The part of an etcd client that a check needs. */
 interface Etcd {
-  status(signal: AbortSignal): Promise<EtcdStatus & { readonly errors: readonly string[] }>;
+  status(
+    signal: AbortSignal,
+  ): Promise<EtcdStatus & Pick<Probe, 'raftIndex'> & { readonly errors: readonly string[] }>;
   /** Also resolves if etcd has confirmed the quorum, and then refuses the caller's user. */
   confirmQuorum(signal: AbortSignal): Promise<unknown>;
   rightsOf(user: string, signal: AbortSignal): Promise<readonly Right[]>;
@@ -144,7 +149,13 @@ export async function askEtcd(
   const { clusterId, revision, leaderId, isLearner, errors } = status;
   const asVoter = leaderId === null ? 'no-leader' : hasPassed ? 'quorum' : 'leader';
   const health = alarmsIn(errors).some(isMoveAlarm) ? 'fenced' : isLearner ? 'learner' : asVoter;
-  return { ...directReportOf(url, health, clusterId), revision: BigInt(revision), raft: raftOf(status) };
+  return {
+    ...directReportOf(url, health, clusterId),
+    revision: BigInt(revision),
+    // Each revision that is written takes an entry of the log, and each epoch begins a new log.
+    beganWithData: BigInt(revision) > BigInt(status.raftIndex) % BigInt(EPOCH_INDEXES),
+    raft: raftOf(status),
+  };
 }
 
 export function directReportOf(url: string, health: Health, clusterId: string | null): MemberReport {

@@ -7,12 +7,27 @@ import {
   endpointViewSchema,
   VIEW_MEMBERS_MAX,
 } from '../../protocol/api/endpoint-view.ts';
+import type { OtherCluster } from '../../protocol/api/proxy-status.ts';
 import { ServingJudge } from '../../protocol/serving.ts';
-import { type MemberAddress, memberAddressSchema, oldAddressesOf, socketAddressOf } from './address.ts';
-import { type FollowedEpoch, isPassedOver, RESET_HINT, withReports, withView } from './followed-epoch.ts';
+import {
+  addressOf,
+  type MemberAddress,
+  memberAddressSchema,
+  oldAddressesOf,
+  socketAddressOf,
+} from './address.ts';
+import {
+  type FollowedEpoch,
+  isPassedOver,
+  isSameCluster,
+  RESET_HINT,
+  withReports,
+  withView,
+} from './followed-epoch.ts';
 import { type LeaderChange, LeaderChanges } from './leader-changes.ts';
 import { isPaused, knowsLeader } from './member-report.ts';
 import type { OriginGuard } from './origin-guard.ts';
+import { findOtherCluster } from './other-cluster.ts';
 import {
   type Hold,
   isUsable,
@@ -35,6 +50,8 @@ export const savedMembersSchema = z.object({
   followed: z
     .object({ cluster: z.string(), epoch: z.number().int(), clusterId: z.string().nullable() })
     .optional(),
+  /** Stands in for `followed` while the proxy knows no supervisor. */
+  clusterId: z.string().optional(),
 });
 export type SavedMembers = z.infer<typeof savedMembersSchema>;
 
@@ -54,15 +71,7 @@ export interface MemberTableOptions {
   readonly onNewLeader: (change: LeaderChange) => void;
 }
 
-/**
- * The proxy may switch to another cluster of the same name once all supervisors of the followed cluster have been
- * silent for this long.
- */
-export const CLUSTER_GONE_MS = 10_000;
 const NEVER = Number.NEGATIVE_INFINITY;
-
-/** A member stays the same when its scheme changes, and some sources do not know the scheme. */
-const addressOf = ({ client }: MemberAddress): string => client.replace(/^https?:/, '');
 
 /**
  * Combines what the sources and the members report. The member list is from the newest view. Addresses from DNS,
@@ -82,9 +91,9 @@ export class MemberTable {
   #members: readonly KnownMember[] = [];
   #followed: FollowedEpoch | null = null;
   #leadership = new LeaderChanges();
-  /** When a supervisor of the followed cluster last responded. */
-  #heardAtMs = NEVER;
-  #ignored: { readonly view: EndpointView; readonly from: string } | null = null;
+  #ignored: EndpointView | null = null;
+  /** Set if the latest view was about another cluster. */
+  #ofOtherCluster: OtherCluster | null = null;
   #areSourcesTried = false;
   #isOpen = false;
   #hold: Hold | undefined;
@@ -94,7 +103,8 @@ export class MemberTable {
     this.#clock = runningClock(options.clock);
     if (options.saved === null) return;
     this.#known = options.saved;
-    const { view, followed } = options.saved;
+    const { view, followed, clusterId } = options.saved;
+    if (clusterId !== undefined) this.#followed = { cluster: null, epoch: null, clusterId, revision: 0n };
     if (followed !== undefined) this.#followed = { ...followed, revision: 0n };
     if (view !== null) this.#followed = withView(this.#followed, view);
     this.#noteHold();
@@ -113,9 +123,14 @@ export class MemberTable {
     return this.#viewFrom;
   }
 
-  /** A view that the proxy has received but ignores, because it describes an earlier epoch or a second cluster. */
+  /** A view that the proxy has received but ignores, because it describes an earlier epoch. */
   get ignored(): EndpointView | null {
-    return this.#ignored?.view ?? null;
+    return this.#ignored;
+  }
+
+  /** A cluster that the proxy has found in the place of its own, and does not follow. */
+  get otherCluster(): OtherCluster | null {
+    return this.#ofOtherCluster ?? findOtherCluster(this.routing(), this.#known);
   }
 
   /** `followed` is `null` until it is safe to forward, because saved addresses may belong to an old epoch. */
@@ -133,22 +148,29 @@ export class MemberTable {
     };
   }
 
-  offerView(view: EndpointView, from: string): void {
-    const current = this.#known.view;
-    const isOtherCluster = current !== null && current.cluster !== view.cluster;
+  /** Returns whether the view is about the followed cluster. */
+  offerView(view: EndpointView, from: string): boolean {
+    if (!isSameCluster(this.#followed, view)) {
+      this.#ofOtherCluster = { cluster: view.cluster, from };
+      this.#options.onChange();
+      return false;
+    }
+
+    const current = this.#known.view?.cluster === view.cluster ? this.#known.view : null;
     const [before, followed] = [this.#ignored, this.#followed];
-    // A move may be set up anew, and both clusters then stand for the same etcd.
-    if (isOtherCluster && current.clusterId === view.clusterId) this.#accept(view, from);
-    else if (isOtherCluster || view.epoch < (current?.epoch ?? 0)) this.#ignored = { view, from };
+    this.#ofOtherCluster = null;
+    if (view.epoch < (current?.epoch ?? 0)) this.#ignored = view;
     else if (current !== null && compareViews(view, current) < 0) this.#older = view.members;
     else this.#accept(view, from);
     if (this.#followed === followed && isPassedOver(followed, view)) {
-      this.#ignored = { view, from };
+      this.#ignored = view;
       const fields = { from, epoch: view.epoch, clusterId: view.clusterId, hint: RESET_HINT };
       if (before === null) this.#options.log.warn('not following an earlier epoch', fields);
     }
+
     this.#listMembers();
     this.#reconsider();
+    return true;
   }
 
   offerAddresses(source: 'master' | 'dns', found: readonly MemberAddress[]): void {
@@ -190,9 +212,6 @@ export class MemberTable {
       );
       member.judge.note(report.reads, askedAtMs, others);
     }
-    const isOld = member.address.oldCluster !== undefined && report?.clusterId === this.#followed?.clusterId;
-    if (isOld || (report?.cluster != null && report.cluster === this.#followed?.cluster))
-      this.#heardAtMs = askedAtMs;
     if (report === null || report.clusterId === this.#followed?.clusterId) {
       const change = this.#leadership.note(member, this.#clock.monotonicMs());
       if (change !== null) this.#options.onNewLeader(change);
@@ -241,16 +260,11 @@ export class MemberTable {
   }
 
   #reconsider(): void {
-    const nowMs = this.#clock.monotonicMs();
     const reports = this.#members.flatMap((member) => latestReport(member) ?? []);
     const areAllChecked = this.#members.every(({ check }) => check !== null);
-    const isGone = areAllChecked && nowMs - this.#heardAtMs >= CLUSTER_GONE_MS;
-    if (isGone && this.#ignored !== null && this.#ignored.view.cluster !== this.#followed?.cluster) {
-      this.#accept(this.#ignored.view, this.#ignored.from);
-      this.#listMembers();
-    } else if (this.#isOpen || (this.#areSourcesTried && areAllChecked)) {
+    if (this.#isOpen || (this.#areSourcesTried && areAllChecked)) {
       // Wait for all first reports, because the first member to respond could belong to an old epoch.
-      this.#follow(withReports(this.#followed, reports, isGone && this.#known.view === null));
+      this.#follow(withReports(this.#followed, reports));
       this.#isOpen = this.#followed !== null;
     }
     if (this.#isOpen && this.#followed !== null)
@@ -266,10 +280,8 @@ export class MemberTable {
     this.#leadership = new LeaderChanges();
     if (cluster !== null && epoch !== null)
       this.#known = { ...this.#known, followed: { cluster, epoch, clusterId } };
-    if (cluster !== before?.cluster) this.#heardAtMs = this.#clock.monotonicMs();
-    if (before?.cluster != null && cluster !== before.cluster)
-      this.#options.log.warn('following another cluster, because the previous one is gone', { cluster });
-    else this.#options.log.info('following an epoch', { cluster, epoch, clusterId });
+    else this.#known = { ...this.#known, clusterId: clusterId ?? undefined };
+    this.#options.log.info('following an epoch', { cluster, epoch, clusterId });
   }
 
   #listMembers(): void {

@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import { peerUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
-import type { DataFile, Job } from '../../protocol/recovery/jobs.ts';
+import { type DataFile, EPOCH_INDEXES, type Job } from '../../protocol/recovery/jobs.ts';
 import { isCorrupt } from '../losses.ts';
 import { type DraftSeat, everySeatOf, isSurplus, nameOf, type Pass, seatById } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
@@ -223,9 +223,6 @@ function blame({ record }: Pass, recovery: Recovery, seats: readonly string[]): 
   const others = recovery.failedSeats.filter((id) => !seats.includes(id));
   recovery.failedSeats = [...others, ...seats].slice(-record.size);
 }
-
-/** More Raft entries than an epoch has: 10,000 a second for three years. */
-const EPOCH_INDEXES = 2 ** 40;
 
 /**
  * An etcd token contains the Raft index of its login. A member that has not reached that index lets the request wait

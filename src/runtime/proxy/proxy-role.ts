@@ -18,6 +18,7 @@ import { readSecret } from '../machine/secret-file.ts';
 import { stateHome } from '../machine/state-home.ts';
 import { type ApiServer, startApiServer } from '../scheduler/api-server.ts';
 import { type ListenAddress, listenForClients } from './client-listeners.ts';
+import { openEpochFile } from './epoch-file.ts';
 import { openProxyMachine } from './proxy-machine.ts';
 import { openSources, type SourceOptions } from './proxy-sources.ts';
 import { openSavedFile } from './saved-file.ts';
@@ -31,6 +32,8 @@ export interface ProxyRoleOptions extends SourceOptions, MoveOptions {
   readonly statusAddress: Endpoint | null;
   /** If `null`, the user's state directory is used. */
   readonly dataDir: string | null;
+  /** If it is set, the proxy serves only one epoch. */
+  readonly epochFile?: string | undefined;
   readonly zone: string | null;
   readonly connectionsMax: number;
   readonly allowedOrigins: readonly string[];
@@ -52,7 +55,7 @@ const STATUS_FLAGS = { host: '--listen-metrics-urls', port: '--listen-metrics-ur
 const STATUS_CONNECTIONS_MAX = 32;
 
 /**
- * Runs `etcd-mesos proxy` until `signal` aborts. Rejects only during startup.
+ * Runs `etcd-mesos proxy` until `signal` aborts. Rejects only during startup, and because of `epochFile`.
  * @param mistakes warnings about the options
  */
 export async function runProxy(
@@ -70,6 +73,7 @@ export async function runProxy(
     savedView.replace(/view$/, `${shortHashOf(options.tokenFile)}.certificate`),
     log,
   );
+  const epochFile = options.epochFile === undefined ? undefined : await openEpochFile(options.epochFile);
   const machine = openProxyMachine(certificate && { ...certificate, saved: certificate.initial, log });
   const sources = await openSources(options, machine.clock, log);
   const saved = await openSavedFile(savedView, SAVED_VIEW, { ...machine, log });
@@ -81,7 +85,18 @@ export async function runProxy(
   const connectionsMax = fitConnections(options.connectionsMax, openFilesMax, log);
   const old = options.moveFrom === null ? undefined : await openOldEtcd(options, machine.clock);
   const proxy = createProxy(
-    { ...machine, old, log, zone, connectionsMax, allowedOrigins, saved: saved.initial, save },
+    {
+      ...machine,
+      old,
+      log,
+      zone,
+      connectionsMax,
+      allowedOrigins,
+      saved: saved.initial,
+      save,
+      savedView,
+      epochFile,
+    },
     sources,
   );
   const listeners = await listenForClients(options.listen, {
@@ -118,15 +133,17 @@ export async function runProxy(
   log.info('proxy listens', { urls: listen, statusUrl: api.url });
   signal.addEventListener('abort', listeners.close);
   if (signal.aborted) listeners.close();
-  await proxy.run(signal);
-  await Promise.all([
-    api.close(),
-    saved.close(),
-    certificate?.close(),
-    sources.close(),
-    machine.close(),
-    old?.close(),
-  ]);
+  await proxy.run(signal).finally(() => {
+    listeners.close();
+    return Promise.all([
+      api.close(),
+      saved.close(),
+      certificate?.close(),
+      sources.close(),
+      machine.close(),
+      old?.close(),
+    ]);
+  });
   log.info('proxy stopped');
 }
 

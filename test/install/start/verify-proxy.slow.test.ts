@@ -29,7 +29,10 @@ function createEtcd(): Http2Server {
   });
 }
 
-test('start resets a proxy that waits for a later epoch than the restored cluster has', async (context) => {
+test.for([
+  ['waits for a later epoch than the restored cluster has', 'ours'],
+  ['keeps to a cluster that was installed anew', 'new'],
+] as const)('start resets a proxy that %s', async ([, cluster], context) => {
   const home = temporaryDirectory(context);
   await writeScript(join(home, 'systemctl'), SYSTEMCTL);
   vi.stubEnv('PATH', `${home}:${process.env['PATH']}`);
@@ -38,6 +41,7 @@ test('start resets a proxy that waits for a later epoch than the restored cluste
   const lost = await startFakeMember(context, 'a', createEtcd());
   const restored = await startFakeMember(context, 'b', createEtcd());
   lost.status = supervisorStatus('a', 2);
+  restored.status = { ...restored.status, cluster };
   const scheduler = await startFakeScheduler(context, viewOf([lost.address], { epoch: 2 }));
   const launch = async () => {
     const proxy = await startProxy(context, ['--scheduler', scheduler.url, '--data-dir', home]);
@@ -54,7 +58,7 @@ test('start resets a proxy that waits for a later epoch than the restored cluste
   const first = await launch();
   await first.awaitServing([lost.address.client]);
   lost.status = supervisorStatus('stranger', 2);
-  scheduler.view = viewOf([restored.address], { epoch: 1 });
+  scheduler.view = viewOf([restored.address], { cluster, epoch: 1 });
   await first.awaitServing([]);
 
   const flags = { scheduler: [scheduler.url], dataDir: home, maxConnections: 1, logLevel: 'info' } as const;
