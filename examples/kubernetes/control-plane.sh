@@ -63,7 +63,7 @@ sed '/BEGIN CERTIFICATE/,/END CERTIFICATE/!d; /END CERTIFICATE/q' "$secrets/apis
 # Lets SIGTERM stop the job that calls this, and SIGUSR1 kill it. The job ends only after its programs.
 end_on_signals() {
   trap 'kill $(jobs -p) 2>/dev/null || true; wait; exit 0' TERM
-  trap 'kill -KILL $(jobs -p) 2>/dev/null || true; wait; exit 0' USR1
+  trap 'kill -KILL $(jobs -p) 2>/dev/null || true; wait 2>/dev/null; exit 0' USR1
 }
 
 # Runs a program until this job is ended, or a proxy has found a new epoch. Gives up on bad options or a port in use.
