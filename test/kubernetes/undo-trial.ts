@@ -17,6 +17,7 @@ import {
   skipWithoutKubernetes,
   startControlPlane,
 } from './control-plane.ts';
+import type { KubeClient } from './kube-client.ts';
 
 /** A control plane on one member with an archive. Everything ends with the test. */
 export interface UndoTrial extends Pick<ControlPlane, 'api' | 'pids'> {
@@ -29,6 +30,8 @@ export interface UndoTrial extends Pick<ControlPlane, 'api' | 'pids'> {
   archived(): Promise<string>;
   /** Runs a line in a shell in which kubectl and helm reach the cluster, and returns its output. */
   shell(line: string): Promise<string>;
+  /** Starts the control plane anew with other entries in its encryption configuration, and returns its client. */
+  restartWith(encryption: readonly object[]): Promise<KubeClient>;
 }
 
 interface Options {
@@ -54,8 +57,11 @@ export async function startUndoTrial(context: TestContext, options: Options): Pr
 
   const apiserver = ['--bind-address=127.0.0.1', `--storage-media-type=application/${options.mediaType}`];
   const controllers = ['--pvclaimbinder-sync-period=2s'];
-  if (options.encrypted.length > 0)
-    apiserver.push(`--encryption-provider-config=${writeEncryption(trial.directory, options.encrypted)}`);
+  if (options.encrypted.length > 0) {
+    const providers = [{ aescbc: { keys: [{ name: 'one', secret: randomBytes(32).toString('base64') }] } }];
+    const file = writeEncryption(trial.directory, [{ resources: options.encrypted, providers }]);
+    apiserver.push(`--encryption-provider-config=${file}`);
+  }
   if (!options.hasRoles) {
     apiserver.push('--authorization-mode=AlwaysAllow');
     controllers.push('--use-service-account-credentials=false', '--leader-elect=false');
@@ -72,11 +78,10 @@ export async function startUndoTrial(context: TestContext, options: Options): Pr
   });
   const secrets = makeSecretsFor(trial, 'secrets');
   const dnsServer = (await startMesosNames(context, trial.mesos)).address;
-  const { api, apiUrl, pids } = await startControlPlane(context, app, {
-    directory: trial.directory,
-    secrets,
-    dnsServer,
-  });
+  const start = (): Promise<ControlPlane> =>
+    startControlPlane(context, app, { directory: trial.directory, secrets, dnsServer });
+  let plane = await start();
+  const { api, apiUrl, pids } = plane;
 
   const kubeconfig = join(secrets, 'local.yaml');
   const admin = readFileSync(join(secrets, 'admin.yaml'), 'utf8');
@@ -111,14 +116,19 @@ export async function startUndoTrial(context: TestContext, options: Options): Pr
     },
     shell: async (line) =>
       (await promisify(execFile)('sh', ['-ec', line], { env, timeout: PHASE_MS_MAX })).stdout,
+    restartWith: async (encryption) => {
+      await plane.kill();
+      writeEncryption(trial.directory, encryption);
+      plane = await start();
+      return plane.api;
+    },
   };
 }
 
-function writeEncryption(directory: string, resources: readonly string[]): string {
+function writeEncryption(directory: string, resources: readonly object[]): string {
   const file = join(directory, 'encryption.json');
-  const providers = [{ aescbc: { keys: [{ name: 'one', secret: randomBytes(32).toString('base64') }] } }];
   const kind = { apiVersion: 'apiserver.config.k8s.io/v1', kind: 'EncryptionConfiguration' };
 
-  writeFileSync(file, JSON.stringify({ ...kind, resources: [{ resources, providers }] }));
+  writeFileSync(file, JSON.stringify({ ...kind, resources }));
   return file;
 }

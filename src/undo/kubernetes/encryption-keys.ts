@@ -2,8 +2,8 @@ import { hashOf, KeyPositions, NO_POSITION } from '../../backup/backend/key-posi
 import { entryOf } from '../history/entry.ts';
 import { type KeysAtOptions, readKeysAt } from '../history/keys-at.ts';
 import { selectionOf } from '../history/selection.ts';
+import { encryptionKeyOf, findKeyNames } from './key-names.ts';
 import { objectKeyOf } from './keys.ts';
-import { encryptionKeyOf } from './objects.ts';
 
 /** For each resource, such as `/registry/secrets`, the keys that its values use. `identity` stands for plain ones. */
 export type EncryptionKeys = ReadonlyMap<string, ReadonlySet<string>>;
@@ -33,11 +33,14 @@ export async function encryptionKeysAt(
       positions.set(positions.add(key, hashOf(key)), use);
     });
 
-    const living = [...new Set(positions.sortedPositions())].flatMap((number) => uses[number] ?? []);
-    return Map.groupBy(living, ({ resource }) => resource);
+    return Array.from(positions.sortedPositions()).flatMap((number) => uses[number] ?? []);
   });
 
-  return new Map([...result].map(([resource, uses]) => [resource, new Set(uses.map(({ name }) => name))]));
+  const nameOf = findKeyNames(result.map(({ name }) => name));
+  const byResource = Map.groupBy(new Set(result), ({ resource }) => resource);
+  return new Map(
+    [...byResource].map(([resource, uses]) => [resource, new Set(uses.map(({ name }) => nameOf(name)))]),
+  );
 }
 
 /**

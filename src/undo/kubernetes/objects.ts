@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { EtcdError } from '../../etcd/port.ts';
 import { Fields, NO_FIELDS, PROTOBUF } from './fields.ts';
+import { encryptionKeyOf } from './key-names.ts';
 import type { ObjectKey } from './keys.ts';
 import { helmReleaseOf, type Reference, relationsOf } from './types.ts';
 
@@ -12,7 +13,7 @@ export interface KubeObject extends ObjectKey {
   readonly uid: string | null;
   /** A hash of a value that cannot be read. */
   readonly digest: string | null;
-  /** Such as `aescbc:v1:key1`, or `identity` for a plain object. `null` if Kubernetes did not write the value. */
+  /** A reading such as `aescbc:v1:key1`, or `identity` for a plain object. `null` if Kubernetes did not write the value. */
   readonly encryptionKey: string | null;
   readonly isTerminating: boolean;
   /** Helm marks a release in its own way before it deletes anything. */
@@ -34,8 +35,7 @@ export const isMarked = ({ isTerminating, helmStatus }: KubeObject): boolean =>
 const HELM_MARKS = ['uninstalling', 'uninstalled'] as const;
 
 const CBOR_OR_YAML = /^(?:\xd9\xd9\xf7|apiVersion: )/;
-const ENCRYPTED = /^k8s:enc:(\w+:v\d+:[^:]+):/;
-const HEADER_BYTES_MAX = 300;
+const HEADER_BYTES_MAX = 16;
 
 /** Reads a value in protobuf or JSON. */
 export function objectOf(key: ObjectKey, value: Buffer): KubeObject {
@@ -83,11 +83,6 @@ function readObject(key: ObjectKey, stored: Fields, metadata: Fields, uid: strin
     marks: [uid, ...versions],
     holds,
   };
-}
-
-/** Returns the provider and the name of the key, such as `aescbc:v1:key1`, if kube-apiserver has encrypted the value. */
-export function encryptionKeyOf(value: Buffer): string | null {
-  return ENCRYPTED.exec(value.toString('latin1', 0, HEADER_BYTES_MAX))?.[1] ?? null;
 }
 
 function readHelmStatus(metadata: Fields): KubeObject['helmStatus'] {

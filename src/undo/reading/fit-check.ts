@@ -2,6 +2,7 @@ import type { UndoClient } from '../../etcd/undo-port.ts';
 import type { PastState } from '../history/history.ts';
 import { type Selection, selectionOf } from '../history/selection.ts';
 import { ControlledPods } from '../kubernetes/controlled-pods.ts';
+import { findKeyNames, isAmbiguous } from '../kubernetes/key-names.ts';
 import { type ObjectKey, objectKeyOf } from '../kubernetes/keys.ts';
 import { type Cause, findMisfits, isBlind, keeperOf, type Step } from '../kubernetes/misfits.ts';
 import { fullNameOf, fullNamesOf, ObjectIndex } from '../kubernetes/object-index.ts';
@@ -67,9 +68,10 @@ export class FitCheck {
    */
   async lostKeys(steps: readonly Step[], vouched: readonly string[]): Promise<Map<Step, Cause>> {
     const misfits = new Map<Step, Cause>();
+    const nameOf = await this.#findKeyNames(steps, vouched);
     const paths = Map.groupBy(steps, ({ wanted }) => wanted && `${wanted.etcdPrefix}/${wanted.resource}`);
     for (const [path, group] of paths) {
-      const unseen = new Set(group.flatMap(({ wanted }) => wanted?.encryptionKey ?? []));
+      const unseen = new Set(group.flatMap(({ wanted }) => wanted?.encryptionKey ?? []).map(nameOf));
       for (const name of vouched) unseen.delete(name);
       if (path === null || unseen.size === 0) continue;
       let isInUse = false;
@@ -79,18 +81,31 @@ export class FitCheck {
       }
       if (!isInUse) for (const name of unseen) if (!(await this.#seemsRotated(name))) unseen.delete(name);
       for (const step of group) {
-        const name = step.wanted?.encryptionKey ?? '';
+        const name = nameOf(step.wanted?.encryptionKey ?? '');
         if (unseen.has(name)) misfits.set(step, { kind: 'encryptionKey', name });
       }
     }
     return misfits;
   }
 
+  /** Reads the past only if a value that is written leaves the name of its key open. */
+  async #findKeyNames(
+    steps: readonly Step[],
+    vouched: readonly string[],
+  ): Promise<(reading: string) => string> {
+    const wanted = readingsOf(steps.flatMap((step) => step.wanted ?? []));
+    if (!wanted.some(isAmbiguous)) return (reading) => reading;
+
+    return findKeyNames([...readingsOf(this.#past ?? (await this.#readPast())), ...vouched]);
+  }
+
   /** Whether no living object has an encryption key, while some have one that is newer than the chosen moment. */
   async #seemsRotated(name: string): Promise<boolean> {
     if (name === 'identity') return false;
-    const keysOf = (objects: Iterable<StoredObject>): Set<string> =>
-      new Set(['identity', ...Array.from(objects, ({ encryptionKey }) => encryptionKey ?? 'identity')]);
+    const keysOf = (objects: Iterable<StoredObject>): Set<string> => {
+      const readings = readingsOf(objects);
+      return new Set(['identity', ...readings.map(findKeyNames(readings))]);
+    };
     const now = keysOf((await this.#living.look(canMatter)).values());
     if (now.has(name) || now.size === 1) return false;
     const then = keysOf(this.#past ?? (await this.#readPast()));
@@ -221,4 +236,8 @@ export class FitCheck {
     }
     return past;
   }
+}
+
+function readingsOf(objects: Iterable<StoredObject>): string[] {
+  return Array.from(objects, ({ encryptionKey }) => encryptionKey ?? 'identity');
 }

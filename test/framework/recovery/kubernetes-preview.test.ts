@@ -40,6 +40,18 @@ test.for<readonly [string, Changes, Changes, readonly string[]]>([
     { 'secrets/shop/b': encrypted('b', 'new') },
     [],
   ],
+  [
+    'a rotation within the hour, under K3s',
+    { [SECRET]: encrypted('a', 'key-2027-01-05T11:02:10Z') },
+    { [SECRET]: encrypted('a', 'key-2027-01-05T11:40:00Z') },
+    ['aescbc:v1:key-2027-01-05T11:02:10Z'],
+  ],
+  [
+    'the deletion of a value whose ciphertext looks like a name',
+    { [SECRET]: 'k8s:enc:aesgcm:v1:one:x:\x01', 'secrets/shop/b': 'k8s:enc:aesgcm:v1:one:\x01' },
+    { [SECRET]: null },
+    [],
+  ],
   ['the first encryption', { [SECRET]: object('a') }, { [SECRET]: encrypted('a') }, ['identity']],
   ['the deletion of the last plain object', { [SECRET]: object('a') }, { [SECRET]: null }, []],
 ])(
