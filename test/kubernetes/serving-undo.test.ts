@@ -6,7 +6,7 @@ import { SEED } from '../seed.ts';
 import { createChance, type RandomStream } from '../sim/prng.ts';
 import { until } from '../wait.ts';
 import { type PodTrial, runInPrivateMachine, STEP_MS_MAX, startPodTrial } from './pod-trial.ts';
-import { APPLICATIONS, type Application, answering, createShop } from './shop.ts';
+import { APPLICATIONS, type Application, answering, archived, createShop } from './shop.ts';
 
 /*
  * Random accidents among pods that really run. The operator runs the first command of the summary, and nothing else.
@@ -174,15 +174,6 @@ async function undoFirst(trial: PodTrial, from: string): Promise<string> {
   const output = `${summary.stdout}$ ${command}\n${undo.stdout}${undo.stderr}`;
   expect(undo.code, output).toBe(0);
   return output;
-}
-
-/** Makes a write, waits until it is archived, and returns its revision. */
-async function archived(trial: PodTrial): Promise<string> {
-  const lease = { metadata: { generateName: 'moment-' } };
-  const path = '/apis/coordination.k8s.io/v1/namespaces/default/leases';
-  const { metadata } = await trial.api().json<{ metadata: { resourceVersion: string } }>('POST', path, lease);
-  await trial.etcd.awaitArchived(BigInt(metadata.resourceVersion));
-  return metadata.resourceVersion;
 }
 
 /** Waits until each application answers, with pods that are not about to end. Returns the UIDs of those pods. */

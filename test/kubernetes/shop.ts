@@ -95,3 +95,12 @@ export async function answering(trial: PodTrial, namespace: string, app: Applica
   }
   return [...uids];
 }
+
+/** Makes a write, waits until it is archived, and returns its revision. */
+export async function archived(trial: PodTrial): Promise<string> {
+  const lease = { metadata: { generateName: 'moment-' } };
+  const path = '/apis/coordination.k8s.io/v1/namespaces/default/leases';
+  const { metadata } = await trial.api().json<{ metadata: { resourceVersion: string } }>('POST', path, lease);
+  await trial.etcd.awaitArchived(BigInt(metadata.resourceVersion));
+  return metadata.resourceVersion;
+}
