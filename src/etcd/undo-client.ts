@@ -1,7 +1,7 @@
 import pRetry from 'p-retry';
 import type { Clock } from '../base/ports.ts';
 import { openChannel } from './client.ts';
-import { decodeKeyValue, headerOf, type KeyValueFields, type UnaryMethod } from './messages.ts';
+import { decodeKeyValue, headerOf, hexOf, type KeyValueFields, type UnaryMethod } from './messages.ts';
 import { type EtcdEndpoint, EtcdError } from './port.ts';
 import { bytesOf, decodeFields, encodeFields, type ProtoFields, uint64Of } from './protobuf.ts';
 import { encodeOperation } from './replay-client.ts';
@@ -19,6 +19,7 @@ export function createUndoClient(endpoints: readonly EtcdEndpoint[], clock: Cloc
   const channels = endpoints.map((endpoint) => openChannel(endpoint, clock, unlimited));
   const shouldRetry = ({ error }: { readonly error: Error }): boolean =>
     error instanceof EtcdError && PASSING.includes(error.code);
+  let firstClusterId: string | undefined;
   const call = async <Request, Response>(
     method: UnaryMethod<Request, Response>,
     request: Request,
@@ -27,11 +28,17 @@ export function createUndoClient(endpoints: readonly EtcdEndpoint[], clock: Cloc
     const attempt = async (number: number): Promise<Response> => {
       if (number > 1) channels.push(...channels.splice(0, 1));
       if (channels[0] === undefined) throw new EtcdError('unavailable', 'the cluster has no members');
-      return await channels[0].call(method, request, signal);
+      const { clusterId, response } = await channels[0].call(withClusterId(method), request, signal);
+
+      // An address can lead elsewhere by the time that a question is answered.
+      firstClusterId ??= clusterId;
+      if (clusterId === firstClusterId) return response;
+      throw new EtcdError('other', `cluster ${clusterId} answers in place of cluster ${firstClusterId}`);
     };
     return await pRetry(attempt, { ...RETRIES, shouldRetry, signal });
   };
   return {
+    clusterId: async (signal) => (await call(withClusterId(revisionMethod), null, signal)).clusterId,
     revision: async (signal) => await call(revisionMethod, null, signal),
     keys: async (from, to, countMax, signal) => await call(keysMethod, { from, to, countMax }, signal),
     get: async (keys, signal, revision = 0n) => await call(getMethod, { keys, revision }, signal),
@@ -40,6 +47,18 @@ export function createUndoClient(endpoints: readonly EtcdEndpoint[], clock: Cloc
     close: () => {
       for (const channel of channels) channel.close();
     },
+  };
+}
+
+function withClusterId<Request, Response>(
+  method: UnaryMethod<Request, Response>,
+): UnaryMethod<Request, { readonly clusterId: string; readonly response: Response }> {
+  return {
+    ...method,
+    decode: (bytes) => ({
+      clusterId: hexOf(uint64Of(headerOf(decodeFields(bytes)), 1)),
+      response: method.decode(bytes),
+    }),
   };
 }
 

@@ -2,6 +2,8 @@ import type { KeyValueFields } from './messages.ts';
 
 /** Reads the running cluster and changes it key by key. All reads are linearizable. Rejects with an `EtcdError`. */
 export interface UndoClient {
+  /** In hexadecimal. It is that of the first answer, and a call that another cluster answers rejects. */
+  clusterId(signal: AbortSignal): Promise<string>;
   revision(signal: AbortSignal): Promise<bigint>;
   /** Lists up to `countMax` keys in the range [from, to), without their values. */
   keys(

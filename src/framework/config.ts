@@ -22,6 +22,8 @@ export interface SchedulerConfig {
   /** The tarball URIs with credentials. The cluster record stores them without the credentials. */
   readonly privateUris?: readonly string[];
   readonly bootstrap: BootstrapMode;
+  /** Set with `--rehearse-into`. */
+  readonly isRehearsal?: boolean;
   /** Only the API uses these. */
   readonly drillSettings?: DrillSettings;
   /** The uninstall options, or `null` if no uninstall was requested. */

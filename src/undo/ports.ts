@@ -15,11 +15,17 @@ import type { UndoResult } from './write.ts';
 
 /* What an undo needs, and what it reports. */
 
+interface ClusterView extends ArchiveView {
+  readonly members: readonly MemberSpace[];
+  /** Only a scheduler knows them. */
+  readonly earlierClusterIds?: readonly string[] | undefined;
+}
+
 /** The cluster, its scheduler if it has one, and the person who runs the undo. */
 export interface ClusterPorts {
   readonly client: UndoClient;
   readonly clock: Clock;
-  readonly view: () => Promise<ArchiveView & { readonly members: readonly MemberSpace[] }>;
+  readonly view: () => Promise<ClusterView>;
   audit(notice: Omit<UndoNotice, 'command'>, point: UndoPoint): Promise<void>;
   readonly protect: (volumes: VolumesAtStake) => void;
   previewStop(planned: PlannedStop): void;

@@ -21,6 +21,8 @@ export interface UndoRequest {
   readonly expired: boolean;
   /** The encryption keys that kube-apiserver is known to have. */
   readonly encryptionKeys: readonly string[];
+  /** The cluster that may be written to although the backup is another's. */
+  readonly otherClusterId?: string | undefined;
   readonly isDryRun: boolean;
   /** Whether the plan is to name every key, and not only the first ones. */
   readonly listsAll: boolean;

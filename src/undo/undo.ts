@@ -4,6 +4,7 @@ import type { Snapshot } from './history/snapshot.ts';
 import type { ClusterPorts, UndoPorts, UndoReport } from './ports.ts';
 import { auditEnd, putBack } from './put-back.ts';
 import type { UndoRequest } from './request.ts';
+import { checkArchiveCluster, checkSnapshotCluster } from './same-cluster.ts';
 import { type Selected, selectInArchive, selectInSnapshot } from './select.ts';
 import { asIfUnmarked, DeletionStop } from './stop-deletion.ts';
 import { UndoError } from './undo-error.ts';
@@ -14,6 +15,7 @@ export async function runSnapshotUndo(
   snapshot: Snapshot,
   ports: ClusterPorts,
 ): Promise<UndoReport> {
+  await checkSnapshotCluster(request, snapshot, ports);
   const selected = await selectInSnapshot(request, snapshot, ports);
   return { ...(await putBack(selected, ports, new Set())), stop: null };
 }
@@ -23,6 +25,7 @@ export async function runSnapshotUndo(
  * out if it is confirmed. Returns `null` if the first is declined. Rejects only before the first key comes back.
  */
 export async function runUndo(request: UndoRequest, ports: UndoPorts): Promise<UndoReport | null> {
+  await checkArchiveCluster(request, ports);
   const selected = await selectInArchive(request, ports);
   const { scope, selection, reach, etcdPrefixes, whyOnlyMissing } = selected;
   const { guard, point, until } = selected.log;

@@ -15,6 +15,8 @@ export interface ExternalCluster extends OldCluster {
   run(...lines: readonly string[]): Promise<void>;
   /** The keys below /app/ and their values, separated by spaces. */
   content(): Promise<string>;
+  /** In hexadecimal, as etcdctl tells it. */
+  clusterId(): Promise<string>;
 }
 
 export async function startExternalCluster(
@@ -38,6 +40,10 @@ export async function startExternalCluster(
       for (const line of lines) await cluster.etcdctl(line);
     },
     content: async () => (await cluster.etcdctl('get --prefix /app/')).trim().replaceAll('\n', ' '),
+    clusterId: async () => {
+      const [, decimal = ''] = /"cluster_id":(\d+)/.exec(await cluster.etcdctl('member list -w json')) ?? [];
+      return BigInt(decimal).toString(16);
+    },
   };
 }
 

@@ -3,6 +3,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
+import { createUndoClient } from '../../src/etcd/undo-client.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { archiveEtcd, createArchiveTarget } from '../archive/archiving.ts';
 import { type CliResult, runCli } from '../cli/run-cli.ts';
@@ -59,8 +60,13 @@ function undo(
   return runCli(['backup', 'undo', `--archive=${archive}`, `--endpoints=${url}`, ...words], environment);
 }
 
-async function expectOnlyMissing(follower: Follower, cluster: ExternalCluster, why: string): Promise<void> {
-  const { code, stdout, stderr } = await undo(follower, cluster, [...EVERYTHING, '--yes']);
+async function expectOnlyMissing(
+  follower: Follower,
+  cluster: ExternalCluster,
+  why: string,
+  ...more: readonly string[]
+): Promise<void> {
+  const { code, stdout, stderr } = await undo(follower, cluster, [...EVERYTHING, ...more, '--yes']);
   expect(stdout.replaceAll('\n', ' '), stderr).toContain(why);
   expect(stdout).toContain('2 keys: NOT reverted or deleted');
   expect(stdout).not.toContain('To undo this');
@@ -119,7 +125,7 @@ test.for(RELEASES)(
   },
 );
 
-test('only missing keys come back if the follower has stopped, or into another cluster', async (context) => {
+test('only missing keys come back if the follower has stopped, or into another cluster that is named', async (context) => {
   const [cluster, other] = await Promise.all([
     startExternalCluster(context, binary),
     startExternalCluster(context, binary),
@@ -130,12 +136,28 @@ test('only missing keys come back if the follower has stopped, or into another c
   await cluster.run(...ACCIDENT);
   await other.run(...BEFORE, ...ACCIDENT);
 
-  expect(await undo(follower, other, EVERYTHING)).toMatchObject({
+  const consent = `--into-other-cluster ${await other.clusterId()}`;
+  expect(await undo(follower, other, [...EVERYTHING, '--yes'])).toMatchObject({
+    code: 1,
+    stdout: '',
+    stderr: expect.stringContaining(consent),
+  });
+  expect(await undo(follower, other, [...EVERYTHING, ...consent.split(' ')])).toMatchObject({
     code: 1,
     stderr: expect.stringContaining('[y/N]'),
   });
+  const both = { ...other, url: `${other.url},${cluster.url}` };
+  expect(await undo(follower, both, [...EVERYTHING, ...consent.split(' '), '--yes'])).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('more than one cluster'),
+  });
   expect(await other.content()).not.toContain('gone');
-  await expectOnlyMissing(follower, other, 'does not continue epoch 1 of this archive: the cluster ID is');
+  await expectOnlyMissing(
+    follower,
+    other,
+    'does not continue epoch 1 of this archive: the cluster ID is',
+    ...consent.split(' '),
+  );
   await expectOnlyMissing(
     follower,
     cluster,
@@ -169,6 +191,21 @@ test('only missing keys come back into a restored cluster with the archive’s I
   await cluster.run(...ACCIDENT);
 
   await expectOnlyMissing(follower, cluster, 'revision 6 has other writes than were archived');
+});
+
+test('the client refuses the answers of another cluster than the first', async (context) => {
+  const [first, second] = await Promise.all([
+    startExternalCluster(context, binary),
+    startExternalCluster(context, binary),
+  ]);
+  const client = createUndoClient([{ url: first.url }, { url: second.url }], clock);
+  context.onTestFinished(() => client.close());
+  expect(await client.clusterId(context.signal)).toBe(await first.clusterId());
+
+  await first.kill(0);
+  await expect(client.revision(context.signal)).rejects.toThrow(
+    `cluster ${await second.clusterId()} answers in place`,
+  );
 });
 
 test('an earlier --endpoints is not written to while the last one is down', async (context) => {

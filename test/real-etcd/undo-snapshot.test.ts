@@ -9,6 +9,7 @@ import { expect, test } from 'vitest';
 import { type CliResult, runCli } from '../cli/run-cli.ts';
 import { skipWithout } from '../needs.ts';
 import { object } from '../undo/kube-values.ts';
+import { freePorts } from '../wait.ts';
 import { etcdBinaries, scenarioEtcd } from './binaries.ts';
 import {
   ACCIDENT,
@@ -67,6 +68,48 @@ test.for(etcdBinaries().map((each) => [each.version.text, each] as const))(
     expect([code, await cluster.content()]).toEqual([1, ONLY_MISSING_BACK]);
   },
 );
+
+test.for(etcdBinaries().map((each) => [each.version.text, each] as const))(
+  'etcd %s: a snapshot goes into its own cluster, whatever members that has had, and into another only by its ID',
+  async ([, release], context) => {
+    const [cluster, other] = await Promise.all([
+      startExternalCluster(context, release),
+      startExternalCluster(context, release),
+    ]);
+    const [gone, waiting] = await freePorts(2);
+    const added = await cluster.etcdctl(`member add gone --learner --peer-urls=http://127.0.0.1:${gone}`);
+    await cluster.run(`member remove ${/Member +(\w+) added/.exec(added)?.[1]}`);
+    await cluster.run(`member add waiting --learner --peer-urls=http://127.0.0.1:${waiting}`, ...BEFORE);
+    const file = await saveSnapshot(cluster);
+    await cluster.run('del /app/gone');
+
+    const undo = ({ url }: ExternalCluster, ...more: readonly string[]): Promise<CliResult> =>
+      runCli(['backup', 'undo', '/app/gone', `--snapshot=${file}`, `--endpoints=${url}`, '--yes', ...more]);
+    const consent = `--into-other-cluster ${await other.clusterId()}`;
+    expect(await undo(other)).toMatchObject({ code: 1, stderr: expect.stringContaining(consent) });
+    expect(await other.content()).toBe('');
+
+    expect(await undo(other, ...consent.split(' '))).toMatchObject({ code: 0 });
+    expect(await undo(cluster)).toMatchObject({ code: 0 });
+    expect([await other.content(), await cluster.content()]).toEqual([
+      '/app/gone old',
+      '/app/edited old /app/gone old',
+    ]);
+  },
+);
+
+test('an object gets a generation above the last one in the snapshot', async (context) => {
+  const cluster = await startExternalCluster(context, binary);
+  const key = '/registry/example.com/widgets/one';
+  const widget = (size: number, generation: number): string =>
+    object('one', [], { spec: { size } }, { generation });
+  await cluster.run(`put ${key} ${widget(10, 1)}`, `put ${key} ${widget(100, 5)}`, `del ${key}`);
+  const file = await saveSnapshot(cluster);
+
+  const words = [key, '--to=2', `--snapshot=${file}`, `--endpoints=${cluster.url}`, '--yes'];
+  expect(await runCli(['backup', 'undo', ...words])).toMatchObject({ code: 0 });
+  expect((await cluster.etcdctl(`get ${key} --print-value-only`)).trim()).toBe(widget(10, 6));
+});
 
 test('every kind of file reads as etcd does, and a bad one is refused before any key is printed', async (context) => {
   skipWithout(context, 'zip');

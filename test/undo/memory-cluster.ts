@@ -23,6 +23,8 @@ export class MemoryCluster {
   /** What undos have done: each transaction, such as `+/a -/b`, each pause, and each notice for the audit log. */
   readonly story: string[] = [];
   revision = 1n;
+  /** At first, that of the archive's only epoch. */
+  clusterId = 'abc';
   isArchiving = true;
   /** Called whenever an undo waits. */
   onPause: () => unknown = () => undefined;
@@ -160,6 +162,7 @@ export class MemoryCluster {
   get client(): UndoClient {
     const entryAt = (key: Uint8Array): Entry | undefined => this.entries.get(Buffer.from(key).toString());
     return {
+      clusterId: async () => this.clusterId,
       revision: async () => this.revision,
       keys: async (from, to, countMax) =>
         [...this.entries.values()]

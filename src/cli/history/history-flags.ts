@@ -34,6 +34,7 @@ export interface UndoFlags extends HistoryFlags, ConnectionFlags, EndpointFlags 
   readonly beforeDeletion?: true;
   readonly cascade?: true;
   readonly apiserverHasKey?: readonly string[];
+  readonly intoOtherCluster?: string;
   readonly overwrite?: true;
   readonly prune?: true;
   readonly includeExpired?: true;

@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { command, sentences } from '../../base/message.ts';
+import { etcdId } from '../../protocol/identifiers.ts';
 import { snapshotLocationKind } from '../../protocol/options/recovery-options.ts';
 import { bytesOfArgument } from '../../runtime/machine/argument-bytes.ts';
 import type { GivenScope } from '../../undo/history/history.ts';
@@ -116,6 +117,11 @@ function registerUndo(undo: Command): void {
         '--apiserver-has-key <names>',
         'Encryption keys that kube-apiserver can read although no object uses them, such as aescbc:v1:key1',
         parseKeyNames,
+      )
+      .option(
+        '--into-other-cluster <id>',
+        'Put the keys into the cluster with this ID, although the backup is of another one',
+        parseClusterId,
       ),
   );
   undo.on('option:snapshot', () => {
@@ -254,11 +260,17 @@ export function parseKey(text: string): Buffer {
 }
 
 function parseKeyNames(text: string, earlier: readonly string[] = []): readonly string[] {
-  const names = text.split(',');
-  if (names.every((name) => /^(identity|\w+:v\d+:[^:]+)$/.test(name))) return [...earlier, ...names];
+  // A name may contain colons and commas.
+  const names = text.split(/,(?=identity(?:,|$)|\w+:v\d+:)/);
+  if (names.every((name) => /^(identity|\w+:v\d+:[^:].*)$/.test(name))) return [...earlier, ...names];
   throw new InvalidArgumentError(
     'It must name keys as the preview does, such as aescbc:v1:key1 or identity.',
   );
+}
+
+function parseClusterId(text: string): string {
+  if (etcdId.safeParse(text).success) return text;
+  throw new InvalidArgumentError('It must be a cluster ID in hexadecimal, as the refusal prints it.');
 }
 
 function parseNamespace(text: string): string {

@@ -66,12 +66,14 @@ function choicesOf(flags: UndoFlags): Options {
     prune: flags.prune,
     'include-expired': flags.includeExpired,
     'apiserver-has-key': flags.apiserverHasKey?.join(','),
+    'into-other-cluster': flags.intoOtherCluster,
   };
 }
 
 const commandOf = (scope: ScopeArguments, flags: UndoFlags, options: Options): string =>
   undoCommand(flags, scope, {
     ...options,
+    'into-other-cluster': flags.intoOtherCluster,
     endpoints: flags.endpoints?.join(','),
     cacert: flags.cacert,
     cert: flags.cert,

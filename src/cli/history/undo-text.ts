@@ -83,8 +83,7 @@ const NAMES_IN_HEAD = 3;
 const NOTHING_DELETED =
   'No deletion of a key that existed at --to began in this period, apart from routine ones.';
 const FOREIGN_ARCHIVE =
-  'WARNING: the cluster does not write to this archive. The keys may be another cluster’s, and this archive cannot ' +
-  'take the undo back.';
+  'WARNING: the cluster does not write to this archive, so this archive cannot take the undo back.';
 const LIST_HINT = 'To see every key, add --list.';
 
 export function previewLines(undo: PreparedUndo, cluster: string, flags: UndoFlags): readonly string[] {

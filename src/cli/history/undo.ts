@@ -114,6 +114,7 @@ function requestOf(scope: GivenScope, flags: UndoFlags): UndoRequest {
     prune: flags.prune === true,
     expired: flags.includeExpired === true,
     encryptionKeys: flags.apiserverHasKey ?? [],
+    otherClusterId: flags.intoOtherCluster,
     isDryRun: flags.dryRun === true,
     listsAll: flags.list === true || flags.json === true,
   };

@@ -97,6 +97,7 @@ export function schedulerConfigOf(
     artifact: member.artifact,
     privateUris: member.privateUris,
     bootstrap: options.bootstrap,
+    isRehearsal: options.rehearseInto !== null,
     drillSettings: drillSettingsOf(options),
     uninstall: options.uninstall === 'true' ? { destroyData: options.destroyData === 'true' } : null,
   };

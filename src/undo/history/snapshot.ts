@@ -12,6 +12,7 @@ import { entryOf } from './entry.ts';
 import { type FoundScope, type GivenScope, type PastState, resolveScope } from './history.ts';
 import { keysIn, readKeys } from './keys-at.ts';
 import { selectionOf } from './selection.ts';
+import { mayBeOfCluster } from './snapshot-cluster.ts';
 
 /* A snapshot file in place of an archive. It has every revision since etcd's last compaction, but no times. */
 
@@ -23,6 +24,8 @@ export interface SnapshotPoint {
 
 export interface Snapshot extends PastState, SnapshotPoint {
   readonly hasChecksum: boolean;
+  /** Returns `false` only if the file is known to be from none of these clusters. */
+  mayBeOf(clusterIds: readonly string[]): Promise<boolean>;
 }
 
 interface SnapshotOptions extends Pick<RestoreOptions, 'work' | 'onProgress' | 'signal'> {
@@ -61,6 +64,7 @@ export async function loadSnapshot(
     place,
     revision,
     hasChecksum,
+    mayBeOf: (clusterIds) => mayBeOfCluster(backend, clusterIds),
     work,
     signal,
     keys: async (selection) =>
