@@ -12,7 +12,7 @@ import {
   PROXY_REPORT_HEADER,
 } from '../protocol/api/proxy-report.ts';
 import { type ProxyMember, type ProxyStatus, SOURCE_NAMES } from '../protocol/api/proxy-status.ts';
-import type { CertificateKeeper } from './certificate/certificate-keeper.ts';
+import type { CertificateKeeper, Wanted } from './certificate/certificate-keeper.ts';
 import { type ProofPorts, proofByMembers } from './certificate/member-proof.ts';
 import { pollDns, pollMaster } from './discovery/fallback-sources.ts';
 import { pollScheduler } from './discovery/from-scheduler.ts';
@@ -26,7 +26,7 @@ import { type AskPorts, askMember, isEtcdHealthy } from './members/member-report
 import { MemberTable, type MemberTableOptions, type SavedMembers } from './members/member-table.ts';
 import { askOldMember, holdWarningsOf, moveReportOf } from './members/old-members.ts';
 import { OriginGuard } from './members/origin-guard.ts';
-import { describeOtherCluster } from './members/other-cluster.ts';
+import { createOtherClusterLog, describeOtherCluster } from './members/other-cluster.ts';
 import {
   areClientPortsClosed,
   isUsable,
@@ -87,13 +87,7 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
   const board = new SourceBoard(log);
   let saved = options.saved;
   const guard = options.old && new OriginGuard(log);
-  let loggedCluster: string | null = null;
-  const logOtherCluster = (): void => {
-    const other = table.otherCluster;
-    if (other === null || other.cluster === loggedCluster) return;
-    loggedCluster = other.cluster;
-    log.error(describeOtherCluster(other, options.savedView));
-  };
+  const logOtherCluster = createOtherClusterLog(log, options.savedView);
   const table: MemberTable = new MemberTable({
     ...options,
     guard,
@@ -101,7 +95,7 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
     onChange: () => {
       checkNewMembers();
       gateway.review();
-      logOtherCluster();
+      logOtherCluster(table.otherCluster);
       if (table.known === saved) return;
       const [view, before] = [table.known.view, saved?.view];
       if (view && (!before || compareViews(view, before) !== 0)) keeper?.hurry();
@@ -109,10 +103,7 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
       options.save(saved);
     },
   });
-  const ask: MemberChecksOptions['ask'] = (address, wait, signal) =>
-    address.oldCluster === undefined
-      ? askMember({ ...options, clock }, address, wait, signal)
-      : askOldMember({ ...options, clock }, address, signal);
+  const ask = askerOf({ ...options, clock });
   const pin =
     options.epochFile &&
     new EpochPin({
@@ -144,38 +135,12 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
     await withDeadline(clock, FIRST_ANSWER_MS_MAX, ended.signal, () => tried).catch(() => undefined);
     table.noteSourcesTried();
   };
-  const schedulersToAsk = () => ({
-    schedulers: [board.placeOf('scheduler'), ...sources.schedulers, table.known.view?.scheduler].filter(
-      (url) => url != null,
-    ),
-    framework: sources.frameworkName,
-    cluster: table.known.followed?.cluster ?? table.known.view?.cluster,
-  });
-  const forward = async (signal: AbortSignal): Promise<void> => {
-    while (!signal.aborted) {
-      gateway.review();
-      await clock.sleep(TICK_MS, signal);
-    }
-    gateway.stop();
-    while (gateway.counts().open > 0) {
-      await clock.sleep(TICK_MS);
-      gateway.review();
-    }
-  };
+  const wanted = () => schedulersToAsk(sources, board, table.known);
 
   return {
     accept: (client, lendsCertificate) => gateway.accept(client, lendsCertificate),
     run: async (signal) => {
-      const report = () => {
-        const moving = moveReportOf(table.routing(), gateway.hasOpaqueClient());
-        return {
-          [PROXY_REPORT_HEADER]: encodeProxyReport(id, cutOffCauseOf(table, keeper)),
-          ...(moving && {
-            [MOVE_REPORT_HEADER]: encodeMoveReport(moving),
-            [MOVE_DETAILS_HEADER]: encodeMoveDetails({ ...gateway.longRequests(), read: trial.latest() }),
-          }),
-        };
-      };
+      const report = () => reportHeaders({ id, table, keeper, gateway, trial });
       const discovery = { ...sources, clock, transport, table, board, report };
       const unpinned = new AbortController();
       const pinning = pin?.run(ended.signal);
@@ -187,8 +152,8 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
         awaitSources(),
         options.old && guard?.run(options.old, clock, ended.signal),
         trial.run(ended.signal),
-        keeper?.run(schedulersToAsk, proofByMembers(options, table), ended.signal),
-        forward(AbortSignal.any([signal, unpinned.signal])).finally(() => ended.abort()),
+        keeper?.run(wanted, proofByMembers(options, table), ended.signal),
+        forward(gateway, clock, AbortSignal.any([signal, unpinned.signal])).finally(() => ended.abort()),
       ]);
       await pinning;
     },
@@ -203,6 +168,53 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
         warnings: [...warnings, ...(certificate?.warnings ?? tokenWarnings(table))],
       };
     },
+  };
+}
+
+function askerOf(options: ProxyOptions): MemberChecksOptions['ask'] {
+  return (address, wait, signal) =>
+    address.oldCluster === undefined
+      ? askMember(options, address, wait, signal)
+      : askOldMember(options, address, signal);
+}
+
+function schedulersToAsk(sources: Sources, board: SourceBoard, { view, followed }: SavedMembers): Wanted {
+  const urls = [board.placeOf('scheduler'), ...sources.schedulers, view?.scheduler];
+  return {
+    schedulers: urls.filter((url) => url != null),
+    framework: sources.frameworkName,
+    cluster: followed?.cluster ?? view?.cluster,
+  };
+}
+
+/** Resolves once `signal` has aborted, and all connections are drained. */
+async function forward(gateway: Gateway, clock: Clock, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    gateway.review();
+    await clock.sleep(TICK_MS, signal);
+  }
+
+  gateway.stop();
+  while (gateway.counts().open > 0) {
+    await clock.sleep(TICK_MS);
+    gateway.review();
+  }
+}
+
+interface Reporter extends Pick<ProxyOptions, 'id' | 'keeper'> {
+  readonly table: MemberTable;
+  readonly gateway: Gateway;
+  readonly trial: ReturnType<typeof createTrialReader>;
+}
+
+function reportHeaders({ id, table, keeper, gateway, trial }: Reporter): Record<string, string> {
+  const moving = moveReportOf(table.routing(), gateway.hasOpaqueClient());
+  return {
+    [PROXY_REPORT_HEADER]: encodeProxyReport(id, cutOffCauseOf(table, keeper)),
+    ...(moving && {
+      [MOVE_REPORT_HEADER]: encodeMoveReport(moving),
+      [MOVE_DETAILS_HEADER]: encodeMoveDetails({ ...gateway.longRequests(), read: trial.latest() }),
+    }),
   };
 }
 

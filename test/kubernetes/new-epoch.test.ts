@@ -89,8 +89,10 @@ test('no program of our control planes reaches restored data before its restart,
 
   await until('the quick host to end its programs', PHASE_MS_MAX, () => !ofQuick.some(isRunning));
   await until('its API to serve', PHASE_MS_MAX, () => uidsOf(quick.api));
-  const read = await slow.api.request('GET', `${pathOf(CHAIN[0])}/a?timeout=10s`);
-  expect([ofSlow.filter(isRunning), read.status >= 500]).toEqual([ofSlow, true]);
+  const restored = `${pathOf(CHAIN[0])}/a?timeout=10s`;
+  await quick.api.json('GET', restored);
+  await expect(slow.api.json('GET', restored)).rejects.toThrow();
+  expect(ofSlow.filter(isRunning)).toEqual(ofSlow);
 
   process.kill(script, 'SIGCONT');
   await until('the slow host to end its programs', PHASE_MS_MAX, () => !ofSlow.some(isRunning));

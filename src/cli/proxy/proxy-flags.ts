@@ -124,33 +124,7 @@ function createOptions(): readonly Option[] {
         growingListOf(parseDnsServer),
       ),
     ]),
-    ...group('Clients:', [
-      option(
-        '--socket-group <group>',
-        'Group that may use the Unix sockets (default: only the proxy’s user and root may)',
-        parseGroup,
-      ),
-      option(
-        '--zone <name>',
-        'Prefer members in this zone (default: the zone of a member on this host)',
-        parserOf(textKind(/^.{1,256}$/, 'up to 256 characters')),
-      ),
-      option(
-        '--max-connections <count>',
-        'Maximum number of client connections',
-        integerParser(1, 1_000_000),
-      ).default(20_000),
-      option(
-        '--allow-origins <origins>',
-        'Web pages that may use etcd, such as https://admin.example, or * for all (default: none)',
-        listOf(parseOrigin),
-      ),
-      option(
-        '--one-epoch <path>',
-        'Serve only the epoch in this file, which the proxy creates, and exit with 15 after a recovery or a restore (default: follow every epoch)',
-        parsePath,
-      ),
-    ]),
+    ...group('Clients:', clientOptions()),
     ...group('Metrics and the log:', [
       option(
         '--listen-metrics-urls <url>',
@@ -182,6 +156,36 @@ function createOptions(): readonly Option[] {
       MOVE_KEYS.map(optionSpec).map(({ name, kind, about }) =>
         option(`--${name} <${kind.name.toLowerCase()}>`, about, parserOf(kind)),
       ),
+    ),
+  ];
+}
+
+function clientOptions(): readonly Option[] {
+  return [
+    option(
+      '--socket-group <group>',
+      'Group that may use the Unix sockets (default: only the proxy’s user and root may)',
+      parseGroup,
+    ),
+    option(
+      '--zone <name>',
+      'Prefer members in this zone (default: the zone of a member on this host)',
+      parserOf(textKind(/^.{1,256}$/, 'up to 256 characters')),
+    ),
+    option(
+      '--max-connections <count>',
+      'Maximum number of client connections',
+      integerParser(1, 1_000_000),
+    ).default(20_000),
+    option(
+      '--allow-origins <origins>',
+      'Web pages that may use etcd, such as https://admin.example, or * for all (default: none)',
+      listOf(parseOrigin),
+    ),
+    option(
+      '--one-epoch <path>',
+      'Serve only the epoch in this file, which the proxy creates, and exit with 15 after a recovery or a restore (default: follow every epoch)',
+      parsePath,
     ),
   ];
 }

@@ -58,7 +58,7 @@ export type Access =
   | { readonly kind: 'none'; readonly why: string };
 
 /** Where to ask, and whose answer to accept. If `framework` is `null`, the proxy stays with the first one. */
-interface Wanted {
+export interface Wanted {
   readonly schedulers: readonly string[];
   readonly framework: string | null;
   /** Absent until the proxy follows a cluster. */

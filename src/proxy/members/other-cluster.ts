@@ -1,3 +1,4 @@
+import type { Logger } from '../../base/ports.ts';
 import { quote } from '../../base/shell-quote.ts';
 import type { OtherCluster } from '../../protocol/api/proxy-status.ts';
 import { addressOf, type MemberAddress } from './address.ts';
@@ -25,6 +26,19 @@ export function findOtherCluster(routing: Routing, listed: Listed): OtherCluster
       return { cluster: report?.cluster ?? report?.clusterId ?? '', from: source ?? null };
     });
   return found.find(({ from }) => from !== null) ?? found[0] ?? null;
+}
+
+/** Returns a function that logs a cluster unless it was the last one logged. */
+export function createOtherClusterLog(
+  log: Logger,
+  savedView: string | undefined,
+): (other: OtherCluster | null) => void {
+  let logged: string | null = null;
+  return (other) => {
+    if (other === null || other.cluster === logged) return;
+    logged = other.cluster;
+    log.error(describeOtherCluster(other, savedView));
+  };
 }
 
 /** @param savedView the file's path */
