@@ -131,14 +131,12 @@ function metadata(): object {
       'Unless service.tls is "required", anyone who can reach a member can read and write every key.',
       "An agent's file API serves the members' volumes, with their data and keys, and may serve mounted secrets. " +
         'Close it with --authenticate_http_readonly and the ACL access_sandboxes. See docs/security.md.',
-      'Stop all clients before you uninstall. Otherwise the backups may lack their last writes.',
       'Commands that change the cluster need the token from service.api_token_secret or service.api_token.',
       'The manual is docs/dcos.md in the etcd-mesos repository.',
     ].join('\n'),
     postUninstallNotes:
       "The scheduler is deleting the members' data and releasing their resources. DC/OS removes the scheduler " +
-      'when it has finished. Backups in the archive are kept. If clients were still writing, the backups may lack ' +
-      'their last writes.\n' +
+      'when it has finished. If there is an archive, it is kept, and the members run until it has every write.\n' +
       'Until then, an install says "Package is already installed". The uninstall waits 20 minutes for a dead agent. ' +
       'To follow it, run: dcos package install etcd --cli --yes && dcos etcd status',
   };

@@ -2,7 +2,7 @@ import { type Message, readMessage, sentences } from '../base/message.ts';
 import { countOf } from '../base/quantities.ts';
 import type { PublishedArchive, PublishedCopy } from '../protocol/api/archive-view.ts';
 import { describePlace } from '../protocol/api/drill-report.ts';
-import type { PublishedPlan, PublishedView } from '../protocol/api/view.ts';
+import { isBeingRemoved, type PublishedPlan, type PublishedView } from '../protocol/api/view.ts';
 import { LAG_MS_MAX, lastTestOf, PROOF_MS_MAX, timeOf } from './archive-status.ts';
 import { COPY_LAG_MS_MAX } from './copy-status.ts';
 import type { NextStep } from './phrase.ts';
@@ -21,8 +21,8 @@ const when = (holds: boolean, code: ProblemCode, message: Message): readonly Con
 
 /** @param isBlind whether what the scheduler knows of the members is out of date */
 export function conditionsOf(view: PublishedView, isBlind: boolean): readonly Condition[] {
-  const { cluster, mesos, uninstall, health } = view;
-  if (uninstall?.confirmed === true)
+  const { cluster, mesos, health } = view;
+  if (isBeingRemoved(view))
     return [{ code: 'uninstalling', message: 'the members and their data are being removed' }];
   // A first start subscribes only after its checks.
   const lacksMaster = !mesos.subscribed && (cluster !== null || mesos.problem !== null);
@@ -57,7 +57,9 @@ export const alarmsOf = ({ members }: PublishedView): readonly string[] => [
 ];
 
 function memberConditions(view: PublishedView): readonly Condition[] {
-  const alarms = isReported(view, 'no-space', 'corrupt', 'cluster-moved') ? [] : alarmsOf(view);
+  const alarms = isReported(view, 'no-space', 'corrupt', 'cluster-moved', 'uninstall-unarchived')
+    ? []
+    : alarmsOf(view);
   const unmeasured = view.members.filter(
     ({ healthy, diskFreeBytes }) => healthy && diskFreeBytes === undefined,
   );

@@ -144,6 +144,8 @@ export interface StreamClient {
   continuesAfter?(revision: bigint, signal: AbortSignal): Promise<boolean>;
   /** Tells a client with `continuesAfter` of events that were read from its snapshot, as if a watch had sent them. */
   noteEvents?(events: Iterable<Uint8Array>): void;
+  /** Raises an alarm. Requires a quorum. Absent in the client of an etcd that is only followed. */
+  raiseAlarm?(memberId: string, alarm: AlarmName, signal: AbortSignal): Promise<void>;
   /** Returns the granted TTL of a lease in seconds, or `null` if the lease does not exist. */
   leaseTtl(leaseId: bigint, signal: AbortSignal): Promise<bigint | null>;
   /** See {@link EtcdClient.hashKv}. */

@@ -4,7 +4,14 @@ import { confirmRootMethod } from './auth-calls.ts';
 import { openChannel, requestAuthState, requestHashKv } from './client.ts';
 import { etcdErrorOf } from './error-texts.ts';
 import { EventCollector, USUAL_EVENTS_MAX } from './event-list.ts';
-import { confirmMethod, headerOf, hexOf, statusMethod, type UnaryMethod } from './messages.ts';
+import {
+  confirmMethod,
+  headerOf,
+  hexOf,
+  setAlarmMethod,
+  statusMethod,
+  type UnaryMethod,
+} from './messages.ts';
 import { type EtcdEndpoint, EtcdError, type StreamClient, type WatchResponse } from './port.ts';
 import {
   asBytes,
@@ -55,6 +62,8 @@ export function createStreamClient(
   }
   return {
     status: (signal) => call(statusMethod, null, signal),
+    raiseAlarm: async (memberId, alarm, signal) =>
+      void (await call(setAlarmMethod, { memberId, alarm, isRaised: true }, signal)),
     snapshot: (signal) =>
       loggedIn(
         signal,

@@ -29,6 +29,7 @@ import { tendOutvotedMembers } from './recovery/outvoted-volumes.ts';
 import { recover } from './recovery/recover.ts';
 import { rulesOf } from './recovery-kinds.ts';
 import { recordEvidence } from './seats/evidence.ts';
+import { awaitLastWrites, liftLeftFence } from './seats/last-writes.ts';
 import { keepMembersRunning } from './seats/running-members.ts';
 import { continueUninstall, explainRequest, hasStoppedCluster, REASON } from './seats/uninstall.ts';
 import { compactExpired } from './space/compaction.ts';
@@ -52,6 +53,9 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
 
   // Every later phase judges by the record, so the record first takes in what has happened.
   takeStock(pass);
+
+  // Until its last writes are archived, a cluster that is being uninstalled is looked after like any other.
+  awaitLastWrites(pass);
 
   // A cluster that is not ours may be fenced, or may have taken writes that ours lacks.
   if (tendMove(pass) === 'halt') return decisionOf(pass, { actions: [], membership: null, givenUp: false });
@@ -134,6 +138,7 @@ function mend(pass: Pass, stage: Stage, listed: Membership | null): void {
   moveFromMaintenance(pass, membership);
   maintainSpace(pass, membership);
   if (membership !== null) {
+    liftLeftFence(pass, membership);
     // After `maintainSpace`, which may have begun a comparison that a compaction would spoil.
     compactExpired(pass, membership);
     repair(pass, membership);

@@ -2,6 +2,7 @@ import type { Message } from '../base/message.ts';
 import type { EtcdOptions } from '../protocol/launch.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import type { DailyWindow } from '../protocol/options/daily-window.ts';
+import type { LastWrites } from '../protocol/record/last-writes.ts';
 import type { Seat, TaskEnd } from '../protocol/record/seat.ts';
 import type { TlsRecord } from '../protocol/record/tls-record.ts';
 import type { Serving } from '../protocol/serving.ts';
@@ -225,14 +226,41 @@ export interface ObservedArchive {
   readonly lagMs?: number;
   /** The latest full backup that this scheduler has verified, if any. */
   readonly verifiedFull: VerifiedFull | null;
-  /** Present during an uninstall. */
-  readonly closing?: {
-    readonly waitedMs: number;
-    /** The archiver needs nothing more from the members up to this revision. */
-    readonly receivedRevision: string;
-    /** Whether a place has all that was received, and no other is still taking it. */
-    readonly isStored: boolean;
-  };
+  /** Set if the archive is a rehearsal's own, which nobody keeps. */
+  readonly isRehearsal?: true;
+  /** Present while an uninstall waits for the last writes. */
+  readonly closing?: Closing | undefined;
+}
+
+/** What has been found out since an uninstall entered this state, in this epoch. */
+export interface Closing {
+  readonly state: LastWrites['state'];
+  readonly epoch: number;
+  readonly waitedMs: number;
+  readonly locations: readonly LocationEnd[];
+  /** Absent until it has been read. */
+  readonly spool?: SpoolEnd | undefined;
+  /** The revision at which the fence has ended all writes. Absent until it has been tried. */
+  readonly fence?: { readonly revision: string } | { readonly problem: string } | undefined;
+  /** Why the log alone is not enough, or `null`. */
+  readonly fullWanted: string | null;
+}
+
+export interface LocationEnd {
+  readonly place: string;
+  /** The last revision of the current epoch that it restores without the spool, or `0`. Absent until it has been read. */
+  readonly revision?: string;
+  readonly problem: string | null;
+  readonly takesWrites: boolean;
+}
+
+export interface SpoolEnd {
+  /** The last revision of the current epoch that the scheduler has buffered, or `0`. */
+  readonly revision: string;
+  /** The last revisions in the files of other epochs. */
+  readonly earlier: readonly { readonly epoch: number; readonly revision: string }[];
+  /** Set if a file cannot be read, or belongs to another archive. */
+  readonly problem: string | null;
 }
 
 export interface VerifiedFull {

@@ -113,7 +113,7 @@ describe('uninstall --destroy-data', () => {
     const world = wholeWorld({ nameShares: true });
     world.until(() => world.record.seats.every((seat) => seat.nameTask !== null));
     world.story.length = 0;
-    expect(world.tell(CONFIRMED).message).toContain('All other commands are blocked during the uninstall');
+    expect(world.tell(CONFIRMED).message).toContain('their data destroyed');
     world.until(isGone(world));
     const kills = world.story.findLastIndex((line) => line.startsWith('kill'));
     expect(world.story.slice(0, kills + 1).filter((line) => !line.startsWith('kill'))).toEqual([]);
@@ -124,6 +124,7 @@ describe('uninstall --destroy-data', () => {
   it('refuses all other commands, and says how long it can be cancelled', () => {
     const world = wholeWorld();
     world.tell(CONFIRMED);
+    world.step();
     const hint = 'You can cancel with `etcd-mesos uninstall --cancel` until the first volume is destroyed.';
     expect(world.tell(SCALE)).toEqual({
       outcome: 'refused',

@@ -132,6 +132,7 @@ export function createModelStreams(options: ModelStreamsOptions): ModelStreams {
     return {
       status: async (signal) => await client.status(signal),
       hashKv: async (revision, signal) => await client.hashKv(revision, signal),
+      raiseAlarm: async (memberId, alarm, signal) => await client.raiseAlarm(memberId, alarm, signal),
       watchAll: (start, signal) => watch(start, own(signal)),
       snapshot: (signal) => snapshot(own(signal)),
       leaseTtl: async () => await Promise.resolve(null),

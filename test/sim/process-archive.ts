@@ -58,6 +58,7 @@ function killableClient(client: StreamClient, killable: KillableProcess): Stream
   return {
     status: async (signal) => await own.status(signal),
     hashKv: async (revision, signal) => await own.hashKv(revision, signal),
+    raiseAlarm: async (memberId, alarm, signal) => await own.raiseAlarm?.(memberId, alarm, signal),
     leaseTtl: async (lease, signal) => await own.leaseTtl(lease, signal),
     authState: async (signal) => await own.authState(signal),
     snapshot: (signal) => killable.stream(client.snapshot(signal)),

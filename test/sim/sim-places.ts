@@ -12,6 +12,8 @@ export interface SimPlaces {
   readonly checks: ArchiveChecks;
   /** The last revision of a cluster that the active scheduler cannot have failed to find, in any place or its spool. */
   reachableRevision(clusterId: string): Promise<number>;
+  /** The last revision of a cluster that a place restores without any spool, or `null` without an archive. */
+  storedRevision(clusterId: string): Promise<number | null>;
   /** Must be called after every simulation step. */
   step(): Promise<void> | undefined;
 }
@@ -127,6 +129,10 @@ export function createSimPlaces(options: SimPlacesOptions): SimPlaces {
         );
         return [...(await first.atEnd()), ...ofCopy];
       },
+    },
+    storedRevision: async (clusterId) => {
+      const revisions = await Promise.all(places.map(({ checks }) => checks.archivedRevision(clusterId)));
+      return archive && Math.max(...revisions.map((revision) => revision ?? 0));
     },
     reachableRevision: async (clusterId) => {
       const revisions = await revisionsOf(clusterId, options.schedulerHost());

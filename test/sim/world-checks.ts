@@ -1,5 +1,6 @@
 import type { SchedulerConfig } from '../../src/framework/config.ts';
 import { createInvariants, type Invariants } from './invariants.ts';
+import { LastWritesCheck } from './last-writes-check.ts';
 import type { Ledger } from './ledger.ts';
 import type { EtcdObserver, ModelEtcd } from './model-etcd.ts';
 import { EpochChecks } from './recovery/epoch-checks.ts';
@@ -31,6 +32,7 @@ export interface WorldChecks {
   readonly invariants: Invariants;
   readonly epochs: EpochChecks;
   readonly serving: ServingChecks;
+  readonly lastWrites: LastWritesCheck;
   readonly etcdObserver: EtcdObserver;
   /** Called when a scheduler is started, killed or paused. */
   disturbed(): void;
@@ -146,6 +148,11 @@ export function createWorldChecks(
     invariants,
     epochs,
     serving,
+    lastWrites: new LastWritesCheck({
+      record: state.record,
+      storedRevision: (clusterId) => places().storedRevision(clusterId),
+      onViolation: fail,
+    }),
     etcdObserver: {
       ...invariants.observer,
       started: (process) => {

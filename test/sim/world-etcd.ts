@@ -46,7 +46,7 @@ export interface WorldEtcd {
 
 export function createWorldEtcd(
   { options, chance, clock, story, network, tls }: WorldBasics,
-  { invariants, epochs, etcdObserver }: WorldChecks,
+  { invariants, epochs, lastWrites, etcdObserver }: WorldChecks,
 ): WorldEtcd {
   const slowDisks = new Map<string, number>();
   const etcd = createModelEtcd({
@@ -100,7 +100,10 @@ export function createWorldEtcd(
       remove: (host, path) => {
         story.add(host, `volume ${path.split('/').at(-1)} is destroyed`);
         invariants.removingVolume(host, path);
-        for (const data of etcd.dataUnder(host, path)) epochs.deleting(host, data);
+        for (const data of etcd.dataUnder(host, path)) {
+          epochs.deleting(host, data);
+          lastWrites.destroying(data);
+        }
         disk.remove(host, path);
       },
     },

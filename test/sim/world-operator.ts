@@ -5,6 +5,7 @@ import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
 import type { OperatorCommand } from '../../src/reconcile/commands.ts';
 import { seatsToUpdate, targetOf } from '../../src/reconcile/updates/update-target.ts';
 import type { ArchiveChecks } from './archive-checks.ts';
+import type { LastWritesCheck } from './last-writes-check.ts';
 import { USUAL_VERSION } from './model-versions.ts';
 import type { EpochChecks } from './recovery/epoch-checks.ts';
 import { configOf, type SimOptions, simArtifact, UNREACHABLE_TIMEOUT_MS } from './sim-config.ts';
@@ -48,6 +49,7 @@ export interface WorldOperatorNeeds {
   readonly schedulers: SchedulerControls;
   readonly sizeOption: () => number;
   readonly epochs: EpochChecks;
+  readonly lastWrites: LastWritesCheck;
   readonly archiveChecks: ArchiveChecks;
 }
 
@@ -56,7 +58,7 @@ const REPEAT_MS = 10_000;
 
 export function createWorldOperator(
   { options, storage, clock, story, state }: WorldBasics,
-  { schedulers, sizeOption, epochs, archiveChecks }: WorldOperatorNeeds,
+  { schedulers, sizeOption, epochs, lastWrites, archiveChecks }: WorldOperatorNeeds,
 ): WorldOperator {
   const site: OperatorControls['site'] = {
     bootstrap: 'auto',
@@ -80,6 +82,7 @@ export function createWorldOperator(
     const what = JSON.stringify(command);
     story.add('operator', what);
     epochs.commandSent(command);
+    lastWrites.commandSent(command);
     schedulers
       .scheduler()
       ?.submit(command)

@@ -58,6 +58,7 @@ export function createWorldSteps(
     checks.invariants.step();
     const stored = record.step();
     await places.step();
+    await checks.lastWrites.step();
     await checks.epochs.step(stored);
     schedulerChecks.step(nowMs);
     checks.throwIfViolated();

@@ -74,6 +74,7 @@ export function createWorld(options: WorldOptions): World {
     schedulers: schedulerControls,
     sizeOption: size.option,
     epochs,
+    lastWrites: checks.lastWrites,
     archiveChecks,
   });
   const record = createWorldRecord(basics, { checks, archiveChecks, schedulers, size });

@@ -123,15 +123,21 @@ export const OPERATION_PROBLEMS = {
       '[Remove `--uninstall` or `SDK_UNINSTALL`](uninstall.md#cancel-an-uninstall) from the scheduler.',
   }),
   'uninstall-stops-members': row('warning', 'data', 'Blocked', {
-    meaning: 'An [uninstall](uninstall.md) is archiving the last writes, and stopping the members.',
+    meaning: 'An [uninstall](uninstall.md) is stopping the members.',
     guidance: 'Wait. To keep the cluster, run `uninstall --cancel` at once.',
+  }),
+  'uninstall-unarchived': row('warning', 'data', 'Blocked', {
+    meaning: 'An [uninstall](uninstall.md#if-it-waits) waits until a backup location has every write.',
+    guidance:
+      'Fix the cause in the message. Or run `uninstall --cancel` to keep the cluster, or ' +
+      '`uninstall --discard-unarchived` to lose those writes.',
   }),
   'uninstall-waits': row('warning', 'data', 'Blocked', {
     meaning: 'An [uninstall](uninstall.md) waits for a confirmation.',
     guidance: 'Run `uninstall --cancel` to keep the cluster, or `uninstall --destroy-data` to destroy it.',
   }),
   uninstalling: row('grave', 'data', null, {
-    meaning: 'An [uninstall](uninstall.md) is confirmed.',
+    meaning: 'An [uninstall](uninstall.md) is removing the members.',
     guidance: 'Wait. `uninstall --cancel` works only until the first volume is destroyed.',
     next: { advice: 'To follow the uninstall:', command: 'plan show deploy' },
   }),

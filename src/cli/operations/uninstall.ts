@@ -14,6 +14,7 @@ import { progressView } from './scheduler-restart.ts';
 interface Flags extends ConnectionFlags {
   readonly wait?: boolean;
   readonly destroyData?: true;
+  readonly discardUnarchived?: true;
   readonly cancel?: true;
   readonly forget?: true;
 }
@@ -21,6 +22,8 @@ interface Flags extends ConnectionFlags {
 const POLL_MS = 500;
 
 const HELP = `
+The members run until a backup location has every write.
+
 Afterwards, the scheduler only reports that the cluster is uninstalled, also
 after a restart. As root on the scheduler's host, the command stops and disables
 the services that start has installed. Under Marathon, delete the app.`;
@@ -32,14 +35,20 @@ instead. This command leaves the scheduler installed.`;
 export function register(command: Command): void {
   command
     .option('--destroy-data', 'Confirm that the data may be destroyed; nothing is stopped without this flag')
+    .option(
+      '--discard-unarchived',
+      'Do not wait until a backup location has every write; the others are lost',
+    )
     .addOption(
-      new Option('--cancel', 'Cancel the uninstall; only possible before any data is destroyed').conflicts(
+      new Option('--cancel', 'Cancel the uninstall; only possible before any data is destroyed').conflicts([
         'destroyData',
-      ),
+        'discardUnarchived',
+      ]),
     )
     .addOption(
       new Option('--forget', 'After an uninstall, let the scheduler create a cluster again').conflicts([
         'destroyData',
+        'discardUnarchived',
         'cancel',
       ]),
     );
@@ -51,16 +60,17 @@ export function register(command: Command): void {
 async function uninstall(flags: Flags): Promise<void> {
   const client = await connect(flags);
   const destroyData = flags.destroyData === true;
+  const { discardUnarchived } = flags;
   let response: string;
   if (flags.cancel === true) response = await client.post('/v1/uninstall/cancel', {});
   else if (flags.forget === true) response = await client.post('/v1/uninstall/forget', {});
-  else response = await client.post('/v1/uninstall', { destroyData });
+  else response = await client.post('/v1/uninstall', { destroyData, discardUnarchived });
 
   const answer = commandAnswerSchema.parse(JSON.parse(response));
   const hint = readHint(answer);
   printLine(readMessage(answer));
   if (hint !== undefined) printLine(hint);
-  if (flags.wait !== true || !destroyData) return;
+  if (flags.wait !== true || !(destroyData || discardUnarchived)) return;
 
   const { createSystemClock } = await import('../../runtime/machine/clock.ts');
   const clock = createSystemClock();

@@ -54,7 +54,7 @@ export function planRoutes(source: CommandSource): readonly ApiRoute[] {
     ),
     restricted(
       'POST /v1/uninstall',
-      'uninstall the service; the body {"destroyData": true} confirms that the data may be destroyed',
+      'uninstall the service; the body {"destroyData": true} confirms that the data may be destroyed, and {"discardUnarchived": true} adds the writes that no backup has',
       uninstall(source),
     ),
     change(
@@ -167,7 +167,7 @@ function partOf(
 function uninstall(source: CommandSource): (context: ApiContext) => Promise<Response> {
   return async (context) => {
     const body: unknown = await context.req.json().catch(() => null);
-    const destroyData = (body as { destroyData?: unknown } | null)?.destroyData;
+    const { destroyData, discardUnarchived } = (body ?? {}) as Readonly<Record<string, unknown>>;
     if (typeof destroyData !== 'boolean') {
       return problem(
         context,
@@ -177,7 +177,12 @@ function uninstall(source: CommandSource): (context: ApiContext) => Promise<Resp
       );
     }
     if (source.view()?.uninstall?.done === true) return json(context, already('the service is uninstalled'));
-    return await submitAndRespond(context, source, { kind: 'uninstall', by: 'operator', destroyData });
+    return await submitAndRespond(context, source, {
+      kind: 'uninstall',
+      by: 'operator',
+      destroyData,
+      ...(discardUnarchived === true && { discardUnarchived }),
+    });
   };
 }
 

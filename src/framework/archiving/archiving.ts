@@ -5,9 +5,8 @@ import type { Archive } from '../../backup/log/archive.ts';
 import { withNewestFullOf } from '../../backup/recovery/lent-full.ts';
 import { targetOf } from '../../backup/restore/restore-target.ts';
 import { ArchiveStoreError } from '../../backup/store/store-port.ts';
-import { runningClock } from '../../base/running-clock.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
-import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { ObservedArchive } from '../../reconcile/observation.ts';
 import { bestPlace } from '../../reconcile/places/best-place.ts';
 import { PLACE_WORDS, type SeenPlace } from '../../reconcile/places/sight.ts';
@@ -15,6 +14,7 @@ import type { OnWait } from '../adoption/first-start.ts';
 import { awaitEmptyPlaces } from '../adoption/initial-data.ts';
 import type { AfterPass } from '../after-pass.ts';
 import type { PlaceWatch } from './archive-window.ts';
+import { ClosingWork } from './closing.ts';
 import { cancelledRestores } from './final-full.ts';
 import { type ArchivePass, deriveFacts } from './passes.ts';
 import { isBorrowed, type Look, lookAt, lookAtSpool, ONLY_READS, type Place, placesIn } from './places.ts';
@@ -59,13 +59,14 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
   readonly window: PlaceWatch['window'];
   readonly #host: SchedulerHost;
   readonly #upkeep: Upkeep;
+  readonly #closing: ClosingWork;
   /** The last survey of this outage. */
   #looks: readonly Look[] = [];
-  #uninstallingSinceMs: number | null = null;
 
   constructor(options: ArchivingOptions & Pick<SchedulerHost, 'spare'>) {
     this.#host = createSchedulerHost(options);
     this.#upkeep = new Upkeep(options, this.#host);
+    this.#closing = new ClosingWork(this.#upkeep);
     this.places = this.#host.places;
     this.window = this.#upkeep.archive.watch.window;
   }
@@ -86,9 +87,6 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
     const { passes } = this.#host;
     const before = this.#record ?? record;
     if (record.outage?.id !== before.outage?.id) this.#looks = [];
-    this.#uninstallingSinceMs = isUninstalling(record)
-      ? (this.#uninstallingSinceMs ?? runningClock(shared.clock).monotonicMs())
-      : null;
 
     const cluster = deriveFacts(pass, shared.access, passes.newest);
     passes.add({ record, seen, decision, ...cluster });
@@ -96,6 +94,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
     if (cancelledRestores(record).at(-1) !== cancelledRestores(before).at(-1)) archive.reopen();
     if (record.epoch.token !== before.epoch.token) this.#host.beginAttempt(record, shared.ended);
     this.#upkeep.afterPass(cluster);
+    this.#closing.afterPass(record);
 
     // Ignore the pass's request for a full backup if another full backup finished while the pass was running.
     if (decision.fullWanted === null || seen.archive?.verifiedFull !== shared.fulls.newest) return;
@@ -182,14 +181,15 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
     const archived = this.#awaitsFirstFull(numbers) ? 0n : (numbers?.archivedRevision ?? 0n);
     // A copy that only follows must not speak for an archive that is still catching up.
     const copied = this.#upkeep.feeder ? BigInt(this.#upkeep.copy?.progress().archivedRevision ?? 0) : 0n;
-    const sinceMs = this.#uninstallingSinceMs;
+    const closing = this.#closing.observe(this.#leading);
     return {
       archivedRevision: String(laterOf(archived, copied)),
       ...(copied > archived && { isOnlyInCopy: true }),
       verifiedFull: this.#upkeep.shared.fulls.newest,
       spooledRevision: numbers?.spooledRevision?.toString(),
       lagMs: this.#upkeep.archive.lag.behindMs(numbers?.archivedRevision ?? 0n),
-      ...(sinceMs !== null && { closing: this.#closing(sinceMs) }),
+      ...(this.#upkeep.shared.access.rehearsed && { isRehearsal: true }),
+      ...(closing && { closing }),
     };
   }
 
@@ -219,18 +219,5 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
 
   #awaitsFirstFull(numbers: ArchiverStatus | null): boolean {
     return this.#record?.epoch.source.kind === 'restored' && numbers?.lastFull == null;
-  }
-
-  #closing(sinceMs: number): NonNullable<ObservedArchive['closing']> {
-    const { seenRevision = 0n, archivedRevision = 0n, fullWanted = null } = this.#leading ?? {};
-    const copy = this.#upkeep.copy?.role.view();
-    const isCopying =
-      (copy?.state === 'starting' || copy?.state === 'following') &&
-      BigInt(copy.copiedRevision) < seenRevision;
-    return {
-      waitedMs: runningClock(this.#upkeep.shared.clock).monotonicMs() - sinceMs,
-      receivedRevision: String(fullWanted === null ? seenRevision : 0n),
-      isStored: archivedRevision >= seenRevision && !isCopying,
-    };
   }
 }

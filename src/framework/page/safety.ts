@@ -8,6 +8,7 @@ import { countOf } from '../../base/quantities.ts';
 import type { PublishedCopy } from '../../protocol/api/archive-view.ts';
 import { describePlace } from '../../protocol/api/drill-report.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import { isBeingRemoved } from '../../protocol/api/view.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 
 /* Puts the assessment's answer to whether the data is safe into words, with a card for each of its grounds. */
@@ -48,7 +49,7 @@ function toleranceOf(view: PublishedView, found: Assessment): Card {
     found,
     /^(uninstalling|no-quorum|quorum-unconfirmed|voters-missing|single-member)$/,
   );
-  if (view.uninstall?.confirmed === true)
+  if (isBeingRemoved(view))
     return { standing, value: 'Uninstalling', detail: 'The members and their data are being removed.' };
   if (found.blindness !== null) return unknown('The scheduler is stuck, so what it knows is out of date.');
   if (view.recovery.outlook !== null)

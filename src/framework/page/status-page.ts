@@ -22,6 +22,7 @@ import {
 import { type Phrase, plainText, statusLine } from '../../assessment/phrase.ts';
 import { printable, printableAll } from '../../base/printable-text.ts';
 import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
+import { isBeingRemoved } from '../../protocol/api/view.ts';
 import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
 import { membersPanel, spacePanel } from './member-pictures.ts';
 import type { PageData } from './page-data.ts';
@@ -71,9 +72,8 @@ ${view.uninstall?.done === true ? uninstalledHtml(view.uninstall.skipped) : clus
 }
 
 function headlineOf(view: PublishedView): Phrase {
-  const { framework, recovery, uninstall } = view;
-  if (recovery.outlook === null || uninstall?.confirmed === true)
-    return [`${framework.name} `, ...healthPhrase(view)];
+  const { framework, recovery } = view;
+  if (recovery.outlook === null || isBeingRemoved(view)) return [`${framework.name} `, ...healthPhrase(view)];
   return [`${framework.name}: this scheduler ${outageHeadline(view, recovery.outlook)}`];
 }
 

@@ -10,7 +10,12 @@ import {
   type Sample,
   secondsOf,
 } from '../../protocol/api/metric-series.ts';
-import { CLUSTER_HEALTH_STATES, type PublishedMember, type PublishedView } from '../../protocol/api/view.ts';
+import {
+  CLUSTER_HEALTH_STATES,
+  isBeingRemoved,
+  type PublishedMember,
+  type PublishedView,
+} from '../../protocol/api/view.ts';
 import { outlookSchema } from '../../protocol/recovery/outlook.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 import { DRILL_SERIES } from '../drills/drill-metrics.ts';
@@ -88,7 +93,7 @@ export const SERIES: readonly Series[] = [
   labelled(
     'gauge',
     'cluster_installed',
-    '1 once the scheduler has read the cluster record, and 0 once an uninstall is confirmed. Its labels name the cluster.',
+    '1 once the scheduler has read the cluster record, and 0 once an uninstall stops the members. Its labels name the cluster.',
     ['framework', 'cluster_uuid'],
     ({ cluster, framework, uninstall }) =>
       cluster === null && uninstall === null
@@ -96,7 +101,7 @@ export const SERIES: readonly Series[] = [
         : [
             [
               { framework: framework.name, cluster_uuid: cluster ?? '' },
-              Number(uninstall?.confirmed !== true),
+              Number(!isBeingRemoved({ uninstall })),
             ],
           ],
   ),
@@ -274,7 +279,7 @@ function byCode(list: Problem['list'], help: string): Series {
 
 /** Whether the cluster has ever formed and is not being uninstalled. */
 function shouldServe({ epoch, uninstall }: PublishedView): boolean {
-  if (epoch === null || uninstall?.confirmed === true) return false;
+  if (epoch === null || isBeingRemoved({ uninstall })) return false;
   return epoch.number > 1 || epoch.phase === 'formed' || epoch.phase === 'adopting';
 }
 

@@ -1,3 +1,4 @@
+import { readMessage } from '../../base/message.ts';
 import type { PlanStatus, PublishedPlan } from '../../protocol/api/view.ts';
 import { DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
@@ -22,12 +23,16 @@ export function plansOf(
   spec: Spec,
 ): PublishedPlan[] {
   const { record, observation, uninstalled } = snapshot;
-  if (uninstalled) return [uninstallPlan(null, observation, true)];
-  if (record !== null && isUninstalling(record)) return [uninstallPlan(record, observation, false)];
+  if (uninstalled) return [planOf('deploy', 'serial', uninstallPhases(null, observation, true))];
+  const archiving = archivePhases(snapshot);
+  if (record !== null && isUninstalling(record))
+    return [
+      planOf('deploy', 'serial', [...(archiving ?? []), ...uninstallPhases(record, observation, false)]),
+    ];
   const deploy = deployPhase(record, observation, spec);
   if (record === null) return [planOf('deploy', 'serial', [deploy])];
   return [
-    planOf('deploy', 'serial', confirmPhases(record) ?? [deploy]),
+    planOf('deploy', 'serial', archiving ?? confirmPhases(record) ?? [deploy]),
     planOf('recovery', 'parallel', recoveryPhases(record, snapshot)),
     updatePlan(record, observation, spec),
     planOf('decommission', 'serial', decommissionPhases(record, observation)),
@@ -40,6 +45,15 @@ function confirmPhases(record: ClusterRecord): Phase[] | null {
   const message = pendingRequest(record);
   if (message === null) return null;
   return [phaseOf('confirm', 'serial', [step('leave-to-destroy-data', 'WAITING', message)])];
+}
+
+/** The phases to show while an uninstall waits for the last writes, or `null` otherwise. */
+function archivePhases({ record, decision }: Pick<SchedulerSnapshot, 'record' | 'decision'>): Phase[] | null {
+  if (record?.uninstall?.lastWrites === undefined) return null;
+
+  const wait = decision?.blocked.find(({ code }) => code === 'uninstall-unarchived');
+  const message = wait === undefined ? 'the backup locations are being checked' : readMessage(wait);
+  return [phaseOf('archive', 'serial', [step('archive-last-writes', 'STARTED', message)])];
 }
 
 function deployPhase(record: ClusterRecord | null, seen: Observation | null, spec: Spec): Phase {
@@ -60,7 +74,7 @@ function statusOf(record: ClusterRecord | null, seen: Observation | null, slot: 
   return seats.some((seat) => seen?.members.get(seat.id)?.status != null) ? 'STARTED' : 'STARTING';
 }
 
-function uninstallPlan(record: ClusterRecord | null, seen: Observation | null, done: boolean): PublishedPlan {
+function uninstallPhases(record: ClusterRecord | null, seen: Observation | null, done: boolean): Phase[] {
   const seats = record?.seats ?? [];
   const leaving = [...seats.map((seat) => ({ seat })), ...(record?.leaving ?? [])];
   const hosts = [...new Set(leaving.map(({ seat }) => seat.hostname))].sort();
@@ -68,7 +82,7 @@ function uninstallPlan(record: ClusterRecord | null, seen: Observation | null, d
     const hasEnded = seen?.mesos.tasks.get(entry.seat.task)?.kind !== 'alive';
     return step(`kill-${entry.seat.task}`, hasEnded ? 'COMPLETE' : 'STARTED', entry.seat.slot);
   });
-  return planOf('deploy', 'serial', [
+  return [
     phaseOf('kill-tasks', 'parallel', kills),
     ...hosts.map((host) =>
       phaseOf(
@@ -80,7 +94,7 @@ function uninstallPlan(record: ClusterRecord | null, seen: Observation | null, d
     phaseOf('deregister-service', 'serial', [
       step('deregister', done ? 'COMPLETE' : 'PENDING', 'tear down the framework and delete its state'),
     ]),
-  ]);
+  ];
 }
 
 function unreserveStep({ seat }: Pick<Leaving, 'seat'>, seen: Observation | null): Step {

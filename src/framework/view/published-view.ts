@@ -6,6 +6,7 @@ import { DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
 import { urlOf } from '../../protocol/launch.ts';
 import type { EtcdMember } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { isUninstalling } from '../../protocol/record/cluster-record.ts';
 import type { Disruption, Intent, SpaceRecord } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { SchedulerConfig } from '../config.ts';
@@ -90,7 +91,8 @@ function uninstallOf({
   if (uninstalled)
     return { confirmed: true, done: true, skipped: record?.uninstall?.skipped ?? [...notReleased] };
   if (record?.uninstall == null) return null;
-  return { confirmed: record.uninstall.confirmed, done: false, skipped: record.uninstall.skipped };
+  const { confirmed, skipped } = record.uninstall;
+  return { confirmed, ...(confirmed && !isUninstalling(record) && { waits: true }), done: false, skipped };
 }
 
 /** The content of the ZooKeeper node `endpoints`, or `null` if the cluster has not formed yet. */

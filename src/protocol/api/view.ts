@@ -337,6 +337,8 @@ export const publishedViewSchema = z.object({
     .object({
       /** An operator has confirmed that the data may be destroyed. */
       confirmed: z.boolean(),
+      /** Set while the members still run, because no backup location is known to have their last writes. */
+      waits: z.literal(true).optional(),
       done: z.boolean(),
       /** Reservations that could not be released, and why. */
       skipped: z.array(z.string()),
@@ -358,3 +360,8 @@ export const publishedViewSchema = z.object({
   counters: schedulerCountersSchema,
 });
 export type PublishedView = z.infer<typeof publishedViewSchema>;
+
+/** Whether an uninstall is stopping the members, or has done so. Until then, the cluster needs watching like any other. */
+export function isBeingRemoved({ uninstall }: Pick<PublishedView, 'uninstall'>): boolean {
+  return uninstall?.confirmed === true && uninstall.waits !== true;
+}

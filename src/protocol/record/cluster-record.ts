@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { etcdId, operatorName, slotName, uint64Text, wallMs } from '../identifiers.ts';
 import { liveDrillSchema } from '../live-drill.ts';
+import { lastWritesSchema } from './last-writes.ts';
 import { moveSchema } from './move.ts';
 import { notesShape } from './notes.ts';
 import { disruptionSchema, intentSchema, rolloutSchema, spaceSchema } from './open-changes.ts';
@@ -17,7 +18,7 @@ import {
 import { leavingSchema, type Seat, seatSchema } from './seat.ts';
 import { tlsRecordSchema } from './tls-record.ts';
 
-export const RECORD_SCHEMA_VERSION = 10 as const;
+export const RECORD_SCHEMA_VERSION = 11 as const;
 
 /** Identifies the cluster's archive. This entry is kept even if `--archive` is later removed. */
 const archiveRecordSchema = z.strictObject({
@@ -173,7 +174,7 @@ export const recordSchema = z.strictObject({
   archive: archiveRecordSchema.nullable(),
   /** The way back from a change of etcd's minor version. Owner: versions/upgrade-backup.ts */
   upgradeFull: upgradeFullSchema.nullable(),
-  /** Nothing is stopped or destroyed until it is `confirmed`. Owner: seats/uninstall.ts */
+  /** Nothing is stopped or destroyed until it is `confirmed`. Owner: seats/ */
   uninstall: z
     .strictObject({
       askedAtMs: wallMs,
@@ -182,6 +183,8 @@ export const recordSchema = z.strictObject({
        * Whether an operator has confirmed that the data may be destroyed. The uninstall waits for this confirmation.
        */
       confirmed: z.boolean(),
+      /** Present from the confirmation until the last writes are archived or given up. */
+      lastWrites: lastWritesSchema.optional(),
       /** One message for each reservation that could not be released, including the reason. */
       skipped: z.array(z.string().min(1)).max(256),
     })
@@ -302,9 +305,9 @@ export function seatsOf<S extends Seat>(record: {
   return [...record.seats, ...[...record.leaving, ...record.oldDisks].map(({ seat }) => seat)];
 }
 
-/** Whether an uninstall has been confirmed. If so, the scheduler stops all members and starts no other work. */
+/** Whether an uninstall waits for nothing more. If so, the scheduler stops all members and starts no other work. */
 export function isUninstalling({ uninstall }: Pick<ClusterRecord, 'uninstall'>): boolean {
-  return uninstall?.confirmed === true;
+  return uninstall?.confirmed === true && (uninstall.lastWrites?.state ?? 'stopped') === 'stopped';
 }
 
 /** Creates an epoch whose members have not been started yet. */

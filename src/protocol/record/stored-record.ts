@@ -55,7 +55,7 @@ export function parseRecord(bytes: Uint8Array): ClusterRecord {
  */
 export function serializeRecord(record: ClusterRecord): Uint8Array {
   const checked = recordSchema.parse(record);
-  const stored = needsSchema10(checked) ? checked : inSchema9OrOlder(checked);
+  const stored = needsSchema11(checked) ? checked : inSchema10OrOlder(checked);
   const bytes = new TextEncoder().encode(`${JSON.stringify(stored)}\n`);
   if (bytes.byteLength > RECORD_BYTES_MAX) {
     throw new RecordError(
@@ -68,7 +68,7 @@ export function serializeRecord(record: ClusterRecord): Uint8Array {
 
 /** Upgrades a record from an older schema to the current schema. Any other input is returned unchanged. */
 function migrated(json: unknown, version: unknown): unknown {
-  const upgrades = [from1, from2, from3, from4, from5, from6, from7, from8, from9];
+  const upgrades = [from1, from2, from3, from4, from5, from6, from7, from8, from9, from10];
   if (!isObject(json) || typeof version !== 'number' || upgrades[version - 1] === undefined) return json;
   return upgrades.slice(version - 1).reduce((record, upgrade) => upgrade(record), json);
 }
@@ -149,6 +149,24 @@ function from8(old: Fields): Fields {
 /** Upgrades a record from schema 9 to schema 10, which adds optional fields. */
 function from9(old: Fields): Fields {
   return { ...old, schemaVersion: 10 };
+}
+
+/** Upgrades a record from schema 10 to schema 11. Its uninstall has no proof that the last writes are archived. */
+function from10(old: Fields): Fields {
+  const { uninstall, seats } = old;
+  if (!isObject(uninstall) || uninstall['confirmed'] !== true) return { ...old, schemaVersion: 11 };
+
+  const state = Array.isArray(seats) && seats.length === 0 ? 'stopped' : 'open';
+  return { ...old, schemaVersion: 11, uninstall: { ...uninstall, lastWrites: { state, revision: null } } };
+}
+
+function needsSchema11(record: ClusterRecord): boolean {
+  // Earlier releases would destroy writes that are not archived.
+  return record.uninstall?.confirmed === true;
+}
+
+function inSchema10OrOlder(record: ClusterRecord): Fields {
+  return needsSchema10(record) ? { ...record, schemaVersion: 10 } : inSchema9OrOlder(record);
 }
 
 function needsSchema10(record: ClusterRecord): boolean {

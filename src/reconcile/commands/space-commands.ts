@@ -14,6 +14,7 @@ import {
 import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import { alarmsOf, leaderLast, type Membership, memberOf } from '../members/membership.ts';
 import { type DraftSeat, objectionToOrder, type Pass } from '../pass.ts';
+import { WAYS_OUT } from '../seats/last-writes.ts';
 import { BY_SCHEDULER, newRound } from '../space/rounds.ts';
 import { NO_SPACE_WORK, retryRelief } from '../space/space.ts';
 
@@ -128,6 +129,8 @@ function disarm(pass: Pass, membership: Membership | null, { alarm, by }: Disarm
         'this alarm is the fence of a move. Without it, two clusters may take writes',
         'If the new cluster has never served, and never will, run etcdctl alarm disarm.',
       );
+    if (alarm === 'CORRUPT' && pass.record.uninstall?.lastWrites?.state === 'fenced')
+      return refused('this alarm ends the writes for an uninstall', WAYS_OUT);
     return already(`no ${alarm} alarm is active`);
   }
   if (space?.disarm?.alarm === alarm) {

@@ -1,6 +1,8 @@
-import { hintFields, type Message } from '../../base/message.ts';
+import { command, hintFields, type Message, sentences } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { UNCHECKED_WRITES } from '../../protocol/record/last-writes.ts';
 import { type AppliedCommand, already, done, refused } from '../command-answers.ts';
+import { mayHaveWrites } from '../seats/last-writes.ts';
 import { HOW_TO_CANCEL, HOW_TO_CONFIRM, isDestroying, REASON, REMOVE_OPTION } from '../seats/uninstall.ts';
 
 export interface UninstallRequest {
@@ -8,15 +10,25 @@ export interface UninstallRequest {
   readonly by: 'environment' | 'operator';
   /** Whether the operator has confirmed that the data may be destroyed. */
   readonly destroyData: boolean;
+  /** Whether the operator also gives up the writes that no backup has. */
+  readonly discardUnarchived?: boolean;
 }
 
 export function requestUninstall(
   record: ClusterRecord,
-  { by, destroyData }: UninstallRequest,
+  { by, destroyData, discardUnarchived = false }: UninstallRequest,
   wallMs: number,
 ): AppliedCommand {
   const before = record.uninstall;
   const confirmed = destroyData || before?.confirmed === true;
+  if (discardUnarchived && !confirmed) {
+    const hint = sentences`To uninstall without waiting for the backups, run \`${command('uninstall --destroy-data --discard-unarchived')}\`.`;
+    return { record, answer: refused('no confirmed uninstall is waiting', hint) };
+  }
+
+  const { lastWrites: awaited, ...known } = before ?? {};
+  const isNew = confirmed && before?.confirmed !== true && mayHaveWrites(record);
+  const lastWrites = isNew ? UNCHECKED_WRITES : awaited;
   // Remember whether the scheduler's options also request the uninstall. Otherwise, a scheduler restart would trigger
   // the uninstall again after an operator has cancelled it.
   const isByOptions = before?.by === 'environment' || record.cancelledUninstall !== null;
@@ -25,13 +37,15 @@ export function requestUninstall(
     uninstall: {
       askedAtMs: wallMs,
       skipped: [],
-      ...before,
+      ...known,
       by: isByOptions ? 'environment' : by,
       confirmed,
+      ...(lastWrites !== undefined && !discardUnarchived && { lastWrites }),
     },
     cancelledUninstall: null,
   };
-  const answer = before?.confirmed === confirmed ? already : done;
+  const isDiscarding = discardUnarchived && lastWrites !== undefined;
+  const answer = before?.confirmed === confirmed && !isDiscarding ? already : done;
   if (!confirmed) {
     const message =
       'the uninstall is waiting for you to confirm that the data may be destroyed. Until then, members keep running ' +
@@ -39,8 +53,8 @@ export function requestUninstall(
     return { record: next, answer: { ...answer(message), ...hintFields(HOW_TO_CONFIRM) } };
   }
   const message =
-    'the service is being uninstalled: its members will be stopped and their data destroyed. ' +
-    'All other commands are blocked during the uninstall';
+    'the service is being uninstalled: its members will be stopped and their data destroyed' +
+    (isDiscarding ? ', including the writes that no backup has' : '');
   return { record: next, answer: { ...answer(message), ...hintFields(nextStep(next)) } };
 }
 
@@ -62,8 +76,9 @@ export function cancelUninstall(record: ClusterRecord, by: string, wallMs: numbe
     return { record, answer: refused('it is too late to cancel: data is being destroyed', kept) };
   }
   const isByOptions = uninstall.by === 'environment';
-  const message = uninstall.confirmed
-    ? 'the uninstall is cancelled: no data was destroyed, and the members will be restarted'
+  const hasStopped = uninstall.confirmed && uninstall.lastWrites?.state !== 'open';
+  const message = hasStopped
+    ? 'the uninstall is cancelled: no data was destroyed, and the members will serve again'
     : 'the uninstall is cancelled: nothing was stopped';
   return {
     record: { ...record, uninstall: null, cancelledUninstall: isByOptions ? { by, atMs: wallMs } : null },

@@ -3,6 +3,7 @@ import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import { includesAddress, peerUrlOf } from '../../protocol/launch.ts';
 import type { EtcdMember, MemberStatus, Probe } from '../../protocol/member-status.ts';
+import { isUninstallAlarm } from '../../protocol/record/last-writes.ts';
 import { isMoveAlarm } from '../../protocol/record/move.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { FAILING_MS } from '../../protocol/serving.ts';
@@ -103,9 +104,11 @@ function isIntact({ record }: Pass, { seat, probe, status }: Witness, verdict: V
   );
 }
 
-/** Leaves out the alarm of a move, which says nothing about the data, and is not ours to lift (rule M9). */
+/** Leaves out the fences of a move (rule M9) and of an uninstall, which say nothing about the data. */
 export function alarmsOf({ contact }: Membership, name: 'NOSPACE' | 'CORRUPT'): Probe['alarms'] {
-  return contact.probe.alarms.filter(({ alarm, memberId }) => alarm === name && !isMoveAlarm(memberId));
+  return contact.probe.alarms.filter(
+    ({ alarm, memberId }) => alarm === name && !isMoveAlarm(memberId) && !isUninstallAlarm(memberId),
+  );
 }
 
 /**

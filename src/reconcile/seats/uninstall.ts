@@ -1,19 +1,19 @@
 import { command, joinMessages, type Message, sentences } from '../../base/message.ts';
-import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
-import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
 import { areVotersKnown, mayHaveQuorumWithout } from '../cluster/voters.ts';
 import { excuseAbsence } from '../members/absence.ts';
 import type { Membership } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
 import { unknownTasks } from '../members/unknown-tasks.ts';
-import { block, type DraftSeat, evidenceOf, freshStatus, kill, type Pass, wakeWithin } from '../pass.ts';
+import { block, type DraftSeat, evidenceOf, kill, type Pass, wakeWithin } from '../pass.ts';
 import { removeSeat, retire } from '../seats.ts';
+import { confirmLastWrites } from './last-writes.ts';
 import { releaseLeavingSeats } from './release.ts';
 
 /*
- * An uninstall has three stages. First, an operator confirms that the data may be destroyed. Next, the members are
- * stopped. Finally, the volumes and reservations are destroyed. The uninstall can be cancelled until the final stage
- * starts.
+ * An uninstall has four stages. An operator confirms that the data may be destroyed, the last writes are archived
+ * (last-writes.ts), the members are stopped, and the volumes and reservations are destroyed. The uninstall can be
+ * cancelled until the final stage starts.
  */
 
 export const REASON = 'the service is being uninstalled';
@@ -28,7 +28,7 @@ export const REMOVE_OPTION =
 
 /** Whether data may already have been destroyed. With sandbox storage, stopping a task destroys its data. */
 export function isDestroying({ uninstall, seats }: Pick<ClusterRecord, 'uninstall' | 'seats'>): boolean {
-  if (uninstall?.confirmed !== true) return false;
+  if (!isUninstalling({ uninstall })) return false;
   return seats.length === 0 || seats.some(({ storage }) => storage === 'sandbox');
 }
 
@@ -77,15 +77,11 @@ function describeArchive({ seen, record }: Pass, membership: Membership | null):
  */
 export function continueUninstall(pass: Pass): boolean {
   pass.record.disruption = null;
-  if (awaitsArchive(pass)) {
-    wakeWithin(pass, 250);
-    block(pass, 'uninstall-stops-members', null, 'the last writes are being archived, for up to a minute');
-    return false;
-  }
   if (!isDestroying(pass.record) && !canDestroy(pass)) {
     stopMembers(pass);
     return false;
   }
+  if (!confirmLastWrites(pass, !isDestroying(pass.record))) return false;
   const { mesos } = pass.seen;
   for (const seat of [...pass.record.seats]) retire(pass, seat, REASON);
   for (const { seat } of pass.record.oldDisks) retire(pass, seat, REASON);
@@ -107,23 +103,6 @@ export function continueUninstall(pass: Pass): boolean {
 export function hasStoppedCluster(pass: Pass): boolean {
   const ended = pass.record.seats.filter(({ taskEnd }) => taskEnd?.standing === 'ended').map(({ id }) => id);
   return ended.length > 0 && areVotersKnown(pass) && !mayHaveQuorumWithout(pass, ended);
-}
-
-const LAST_WRITES_MS = 60_000;
-
-/** The members run until the archiver has caught up with them, and their volumes stay until it has stored it all (H4). */
-function awaitsArchive(pass: Pass): boolean {
-  const { record, seen } = pass;
-  if (seen.archive === null || record.epoch.phase !== 'formed' || record.seats.length === 0) return false;
-  const { waitedMs = 0, receivedRevision = '0', isStored = false } = seen.archive.closing ?? {};
-  if (waitedMs >= LAST_WRITES_MS) return false;
-  const running = record.seats.filter(
-    ({ task }) => evidenceOf(pass, task)?.kind === 'alive' || seen.mesos.unanswered.has(task),
-  );
-  if (running.length === 0) return !isStored;
-  const statuses = running.flatMap((seat) => freshStatus(pass, seat) ?? []);
-  const revision = highestUint64(['0', ...statuses.flatMap(({ probe }) => probe?.revision ?? [])]);
-  return revision === '0' ? statuses.length < running.length : compareUint64(receivedRevision, revision) < 0;
 }
 
 /**

@@ -373,7 +373,11 @@ test('a revision that only the copy holds is observed as such', async () => {
 test('a pause of the scheduler does not use up an uninstall’s wait for the last writes', async () => {
   const { clock, kept, copied } = setUp();
   await copied();
-  kept.record = { ...kept.record, uninstall: { askedAtMs: 0, by: 'operator', confirmed: true, skipped: [] } };
+  const lastWrites = { state: 'open', revision: null } as const;
+  kept.record = {
+    ...kept.record,
+    uninstall: { askedAtMs: 0, by: 'operator', confirmed: true, lastWrites, skipped: [] },
+  };
   await clock.advance(1_000);
   const before = kept.archiving.observe().closing?.waitedMs ?? expect.unreachable();
   await clock.advance(5_000);

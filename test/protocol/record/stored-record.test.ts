@@ -120,3 +120,29 @@ describe('a stored record', () => {
     expect(() => parseRecord(bytesOf(newer))).toThrow(expect.objectContaining({ code: 'newer-schema' }));
   });
 });
+
+describe('a record with an uninstall', () => {
+  const uninstall = { askedAtMs: 1, by: 'operator', confirmed: true, skipped: [] as string[] } as const;
+
+  it.each([
+    ['open', [seat()]],
+    ['stopped', []],
+  ])('that release 0.9 has begun is checked from the state %s', (state, seats) => {
+    const stored = { ...record(), schemaVersion: 10, seats, uninstall };
+
+    expect(parseRecord(bytesOf(stored)).uninstall).toEqual({
+      ...uninstall,
+      lastWrites: { state, revision: null },
+    });
+  });
+
+  it('is closed to release 0.9 only once it is confirmed, and is read back as it was', () => {
+    const versionOf = (bytes: Uint8Array): number =>
+      JSON.parse(new TextDecoder().decode(bytes)).schemaVersion;
+    const confirmed = serializeRecord({ ...record(), uninstall });
+    const asked = serializeRecord({ ...record(), uninstall: { ...uninstall, confirmed: false } });
+
+    expect([versionOf(confirmed) > 10, versionOf(asked) > 10]).toEqual([true, false]);
+    expect(parseRecord(confirmed).uninstall).toEqual(uninstall);
+  });
+});

@@ -115,9 +115,10 @@ test('an adoption calls neither the key of the CA nor a member lost while it rea
 async function restoreAfterUninstall(
   scene: Scene,
   meanwhile: () => unknown,
+  discardUnarchived = false,
 ): Promise<RecoveryReport['result']> {
   const { world } = scene;
-  world.uninstall('operator');
+  world.send({ kind: 'uninstall', by: 'operator', destroyData: true, discardUnarchived });
   await world.runUntil('the cluster is uninstalled', () => world.uninstalled, HEALTHY_WITHIN_MS);
   await loseSite(scene, meanwhile);
   await restoreSite(scene);
@@ -143,7 +144,7 @@ test('an uninstall that could not stop a majority proves no bound', async () => 
   const scene = await archivedCluster();
   separate(scene, scene.majority, [scene.world.masterHost, ...scene.world.schedulerHosts]);
 
-  const result = await restoreAfterUninstall(scene, () => undefined);
+  const result = await restoreAfterUninstall(scene, () => undefined, true);
   expect(result?.loss).toEqual({ kind: 'possible', boundMs: null });
 });
 
