@@ -16,8 +16,8 @@ const DISCARD: OperatorCommand = {
   destroyData: false,
   discardUnarchived: true,
 };
-/** Far beyond every wait that an uninstall gives up. */
-const LONG_MS = 3 * 60_000;
+/** Beyond every wait that an uninstall gives up. */
+const LONG_MS = 90_000;
 
 async function archivedWorld(options: Partial<WorldOptions> = {}): Promise<[World, SimArchive]> {
   const usual = { seed: 1, size: 3, hosts: 4, latencyMs: 1, isArchived: true, debug: false };
