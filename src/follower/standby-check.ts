@@ -76,14 +76,13 @@ export class StandbyCheck {
     if (comparison === null) return null;
 
     const { verdict } = comparison;
-    const { epoch, clusterId } = newest.epoch.document;
     const evidence = verdict.kind === 'other' ? verdict.reason : 'its history has differed before';
-    const conflict = this.#describeConflict(archive, comparison, evidence);
-
-    if (this.#context.access.takesOverEpoch !== epoch) {
-      if (this.#memory.isForeign(archive)) throw foreignArchiveError(conflict);
-      if (!this.#memory.knows(archive) && conflict.clusterId !== clusterId) throw otherClusterError(conflict);
-    }
+    const refusal = findRefusal(
+      this.#context,
+      this.#memory,
+      this.#describeConflict(archive, comparison, evidence),
+    );
+    if (refusal !== null) throw refusal;
 
     await this.#memory.noteOwn(archive);
     return comparison;
@@ -174,6 +173,19 @@ export class StandbyCheck {
     const followedEpoch = this.#memory.followedEpoch(archive);
     return { archive, epoch: newest.epoch, clusterId, followedEpoch, evidence };
   }
+}
+
+function findRefusal(
+  { access }: FollowerContext,
+  memory: FollowerMemory,
+  conflict: Conflict,
+): FollowError | null {
+  const { archive, clusterId } = conflict;
+  const { document } = conflict.epoch;
+  if (access.takesOverEpoch === document.epoch) return null;
+  if (memory.isForeign(archive)) return foreignArchiveError(conflict);
+
+  return memory.knows(archive) || clusterId === document.clusterId ? null : otherClusterError(conflict);
 }
 
 /**

@@ -7,7 +7,7 @@ import { throwIfAny } from '../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../protocol/options/options.ts';
 import { lookForArchive } from './archive/archive-presence.ts';
 import { type LocationOptions, placeOf } from './archive/scheduler-places.ts';
-import { readKnownArchive } from './follower/follower-state.ts';
+import { readFollowerState } from './follower/follower-state.ts';
 import { createSystemClock } from './machine/clock.ts';
 import { mayHaveBeenUsed } from './machine/used-paths.ts';
 import { readRecordIn } from './state/file-state-store.ts';
@@ -66,7 +66,8 @@ export async function hasArchive(options: ServiceOptions): Promise<boolean> {
   if (options.archive === null) return hasState;
 
   const location = placeOf(options.archive, options);
-  const known = await readKnownArchive(options.stateDir).catch(() => null);
+  const state = await readFollowerState(options.stateDir).catch(() => null);
+  const known = state?.archive ?? null;
   const isRemembered =
     known === null ? hasState : known.place === location.archive && known.id !== options.archiveGivenUp;
   return isRemembered || (await lookForArchive(location, createSystemClock())) === 'present';

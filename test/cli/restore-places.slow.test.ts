@@ -8,6 +8,8 @@ import { UNIT_STATE_DIR } from '../../src/protocol/options/follower-options.ts';
 import { loadFollowerState } from '../../src/runtime/follower/follower-state.ts';
 import { createSystemIds } from '../../src/runtime/machine/ids.ts';
 import { openFileStateStore } from '../../src/runtime/state/file-state-store.ts';
+import { otherRevisions } from '../backup/copy/other-writes.ts';
+import { sampleWriter } from '../backup/sample-log.ts';
 import type { CliResult } from './run-cli.ts';
 import { pinEnd, TwoLocations, timeOf } from './two-locations.ts';
 
@@ -111,15 +113,66 @@ describe('the choice between two locations', () => {
     expect((await site.restore('--to', '14')).stderr).toContain('add --epoch 2');
   });
 
-  test('another archive is named, and never used', async (context) => {
+  test.for(['follower', 'scheduler'] as const)(
+    'a %s’s restore needs --to while the second location has an earlier archive, and names the way to that',
+    async (host, context) => {
+      const site = new TwoLocations(context, host);
+      await site.write('first', 20);
+      await site.write('second', 30, { archiveId: 'a2' });
+      const advice = `--archive ${site.path('second')}`;
+
+      const { code, stderr } = await site.restore();
+      expect([code, stderr.replaceAll(/\s+/g, ' ')]).toEqual([
+        2,
+        expect.stringContaining(`this command with ${advice}`),
+      ]);
+      expect(reportOf(await site.restore('--json', ...advice.split(' ')))).toMatchObject({ revision: '30' });
+
+      const notes = [expect.stringContaining('may be their only copy')];
+      expect(reportOf(await site.restore('--json', '--to', 'head'))).toMatchObject({ revision: '20', notes });
+      expect((await site.restore('--to', '25')).code).toBe(1);
+      expect((await site.run('backup', 'list')).stdout).not.toContain('to 30');
+    },
+  );
+
+  test('a restore needs --to if a new archive’s follower has never read the second location', async (context) => {
     const site = new TwoLocations(context);
     await site.write('first', 20);
-    await pinEnd(await site.write('second', 30, { archiveId: 'a2' }), FIRST_FULL);
+    writeFileSync(site.path('second'), 'not a directory');
 
-    const notes = [expect.stringContaining('holds archive a2, not a1')];
-    expect(reportOf(await site.restore('--json'))).toMatchObject({ revision: '20', notes });
-    expect((await site.restore('--to', '25')).code).toBe(1);
-    expect((await site.run('backup', 'list')).stdout).not.toContain('to 30');
+    const store = await openFileStateStore(site.path('state'));
+    const { saveState } = await loadFollowerState(store, site.path('state'), createSystemIds());
+    context.onTestFinished(() => store.close());
+    const state = { id: 'f1', archive: { id: 'a1', place: site.path('first') } };
+
+    await saveState({ ...state, copyUncheckedSince: 'creation' });
+    const refused = await site.restore();
+    expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining('--to is required')]);
+
+    await saveState({ ...state, copyUncheckedSince: 'claim' });
+    expect(reportOf(await site.restore('--json'))).toMatchObject({ revision: '20' });
+  });
+
+  test('of two histories in one epoch, an operator must choose', async (context) => {
+    const site = new TwoLocations(context, 'scheduler');
+    await site.write('second', 25);
+    const log = await sampleWriter(await site.write('first', 20), 2);
+    await log.write({ atMs: timeOf(1, 21), leases: [], revisions: otherRevisions(21n, 22n) });
+    await log.close();
+
+    const { code, stderr } = await site.restore();
+    expect([code, stderr]).toEqual([2, expect.stringContaining('different writes in epoch 1')]);
+    expect(reportOf(await site.restore('--json', '--archive', site.path('first')))).toMatchObject({
+      revision: '22',
+    });
+  });
+
+  test('the restore of a follower’s archive names the epoch that a new follower must take over', async (context) => {
+    const site = new TwoLocations(context);
+    await site.write('first', 20);
+    await site.write('first', 15, { epoch: 2 });
+
+    expect((await site.restore('--epoch', '1')).stdout).toContain('--take-over-epoch 2');
   });
 
   test('without the first location, the follower’s state says which archive is meant', async (context) => {
@@ -132,7 +185,7 @@ describe('the choice between two locations', () => {
 
     await saveState({ id: 'f1', archive: { id: 'a1', place: site.path('first') } });
     const refused = await site.restore();
-    expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('holds archive a2, not a1')]);
+    expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('may be their only copy')]);
 
     await saveState({ id: 'f1', archive: { id: 'a2', place: site.path('first') } });
     expect(reportOf(await site.restore('--json'))).toMatchObject({ revision: '30' });

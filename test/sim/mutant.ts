@@ -58,7 +58,7 @@ export interface Modules {
   'src/follower/follower-host.ts': { withCheckedFulls(context: unknown, opened: object): object };
   'src/follower/left-spool.ts': { selectAfter(): readonly unknown[] };
   'src/follower/stale-spool.ts': typeof import('../../src/follower/stale-spool.ts');
-  'src/follower/standby-check.ts': { isRefused(): boolean };
+  'src/follower/standby-check.ts': { findRefusal(): Error | null };
   'src/framework/mesos/mesos-view.ts': { withoutReturned(view: MesosView): MesosView['answered'] };
   'src/framework/mesos/offer-interest.ts': typeof import('../../src/framework/mesos/offer-interest.ts');
   'src/framework/mesos/task-states.ts': typeof import('../../src/framework/mesos/task-states.ts');

@@ -92,7 +92,7 @@ export function refuseOtherHistory({ store }: Archive, why: string): ArchiveErro
 /** Rule D5. After a host was rebuilt or reverted, the location that does not fit is the one with the data. */
 function adviseKeeping({ place }: ArchiveStore): Message {
   const restore = commandName('restore', `--archive ${quote(place)}`);
-  return sentences`Keep it, because it may be their only copy. To get that data back, run ${restore}. Further copies need a new location.`;
+  return sentences`Keep it, because it may have the only copy of that data. To get that back, run ${restore}. Further copies need a new location.`;
 }
 
 function refusal({ place }: ArchiveStore, why: string): ArchiveError {

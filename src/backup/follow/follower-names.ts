@@ -1,6 +1,7 @@
 import type { Gap } from '../format/documents.ts';
 import type { Archive, Epoch } from '../log/archive.ts';
 import type { Pin } from '../log/stored-retention.ts';
+import type { RestoreTarget } from '../restore/restore-target.ts';
 
 /* Earlier releases refuse a document with a new field, so a follower's archive is marked only by these names. */
 
@@ -35,6 +36,10 @@ export function isFollowed({ owner }: Pick<Archive, 'owner'>): boolean {
 
 export function endPinName(epoch: number): string {
   return `${END_PIN_PREFIX}${epoch}`;
+}
+
+export function isEndPinTarget(target: RestoreTarget): boolean {
+  return target.kind === 'pin' && target.name.startsWith(END_PIN_PREFIX);
 }
 
 /** Selects the pins that keep the last state of a history which etcd no longer has (rule F3). */

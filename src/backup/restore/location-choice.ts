@@ -1,3 +1,4 @@
+import { isEndPinTarget } from '../follow/follower-names.ts';
 import { comparePositions, endOfEpoch, newestEpoch, type Position } from './epoch-ends.ts';
 import type { RestoreTarget } from './restore-target.ts';
 
@@ -29,8 +30,9 @@ export function chooseLocations<T extends Offer>(offers: readonly T[], wish: Wis
     if (position !== null && !isMisledByLag(position, ends, first.ends, wish)) able.push({ offer, position });
   }
 
-  // These two mean "the last revision up to then", so a location that has fallen behind gives too little.
-  const wantsLatest = wish.target.kind === 'head' || wish.target.kind === 'time';
+  // These mean "the last revision up to then", so a location that has fallen behind gives too little.
+  const wantsLatest =
+    wish.target.kind === 'head' || wish.target.kind === 'time' || isEndPinTarget(wish.target);
   if (wantsLatest) able.sort((one, other) => comparePositions(other.position, one.position));
 
   const [best] = able;

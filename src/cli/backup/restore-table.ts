@@ -43,6 +43,7 @@ export function renderRestore(restored: PlacesOutcome, target: string, paint: Pa
         ]),
     ...tokenLines(outcome),
     ['result', `${outcome.output} (${formatBytes(outcome.sizeBytes)})`],
+    ...followerLines(outcome),
     ...outcome.notes.map((note): Line => ['note', paint(note, 'yellow')]),
     ...(program === null
       ? []
@@ -66,6 +67,17 @@ function raiseLines(outcome: PlacesOutcome): readonly Line[] {
   return [
     ['raised', `the current revision is now ${headRevision}; all earlier revisions are compacted`],
     ['', `the highest known revision was ${highestKnownRevision}${unread}`],
+  ];
+}
+
+function followerLines({ takeOverEpoch }: PlacesOutcome): readonly Line[] {
+  if (takeOverEpoch === undefined) return [];
+  return [
+    ['follower', 'one that has followed this archive goes on by itself'],
+    [
+      '',
+      `on a new host, start it with --take-over-epoch ${takeOverEpoch}, because etcd’s cluster ID may change`,
+    ],
   ];
 }
 

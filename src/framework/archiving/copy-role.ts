@@ -70,7 +70,7 @@ export class CopyRole implements Role {
     const hint = isRefusal ? hintOf(error, '') : '';
     const hasOwnData = hasCode(error, 'other-archive', 'other-history');
     const wayOn = hasOwnData
-      ? sentences` After that restore, if you need it, set ${option('--archive-copy')} to one.`
+      ? sentences` Restore what you need, and then change ${option('--archive-copy')}.`
       : '';
     const message = hint === '' ? cause : sentences`${cause}. ${hint}${wayOn}`;
     const problem = String(message);

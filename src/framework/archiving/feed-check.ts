@@ -1,5 +1,5 @@
 import { refuseOtherHistory } from '../../backup/copy/open-copy.ts';
-import { readHistoryEnd } from '../../backup/follow/history-end.ts';
+import { EVENTS_MAX, readHistoryEnd } from '../../backup/follow/history-end.ts';
 import { type EtcdEvent, isSameEvent, readEvent } from '../../backup/format/events.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { EtcdError, type StreamClient } from '../../etcd/port.ts';
@@ -18,21 +18,27 @@ export async function assertFeedContinues(
   signal: AbortSignal,
 ): Promise<void> {
   const end = await readHistoryEnd(archive, epoch.document.epoch, signal);
-  const events = end.events.map(readEvent);
+  const events = end.events
+    .map(readEvent)
+    .filter(({ modRevision }) => modRevision > end.revision - BigInt(EVENTS_MAX))
+    .toSorted((one, other) => Number(one.modRevision - other.modRevision));
   if (events.length === 0) return;
 
-  const member = passes.members.find(({ revision = 0n }) => revision >= end.revision);
-  if (member === undefined) {
-    throw new EtcdError(
-      'unavailable',
-      `no member has revision ${end.revision}, the last in ${archive.store.place}`,
-    );
-  }
+  const furthest = passes.members.toSorted((one, other) =>
+    Number((other.revision ?? 0n) - (one.revision ?? 0n)),
+  );
+  const url = furthest[0]?.url;
+  if (url === undefined)
+    throw new EtcdError('unavailable', 'there is no known member to read revisions from');
 
-  const client = access.connect(member.url, 'watch');
-  const hasAll = await withDeadline(clock, COMPARE_MS_MAX, signal, (within) =>
-    hasEvents(client, events, within),
-  ).finally(() => client.close());
+  const client = access.connect(url, 'watch');
+  const hasAll = await withDeadline(clock, COMPARE_MS_MAX, signal, async (within) => {
+    const { revision } = await client.status(within);
+    if (BigInt(revision) >= end.revision) return await hasEvents(client, events, within);
+
+    const message = `the cluster is only at revision ${revision}, but ${archive.store.place} has reached ${end.revision}`;
+    throw new EtcdError('other', message);
+  }).finally(() => client.close());
   if (!hasAll)
     throw refuseOtherHistory(archive, `has other writes than the cluster up to revision ${end.revision}`);
 }

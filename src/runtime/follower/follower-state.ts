@@ -18,10 +18,10 @@ const recordSchema = z.object({
   }),
 });
 
-/** Returns the archive that the follower with this state directory has last opened. It takes no lock. */
-export async function readKnownArchive(directory: string): Promise<FollowerState['archive']> {
+/** Returns `null` if no follower has its state in this directory. It takes no lock. */
+export async function readFollowerState(directory: string): Promise<FollowerState | null> {
   const stored = await readRecordIn(directory);
-  return stored === null ? null : (parseRecord(stored.bytes)?.archive ?? null);
+  return stored === null ? null : parseRecord(stored.bytes);
 }
 
 function parseRecord(bytes: Uint8Array): FollowerState | null {

@@ -7,8 +7,9 @@ import { withDeadline } from '../../base/deadline.ts';
 import { CodedError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { runningClock } from '../../base/running-clock.ts';
+import type { FollowerState } from '../../follower/follower-ports.ts';
 import { type ArchiveLocation, openArchiveToRead } from '../archive/archive-place.ts';
-import { readKnownArchive } from '../follower/follower-state.ts';
+import { readFollowerState } from '../follower/follower-state.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { lookAtSpool, type SpoolLook } from './host-spools.ts';
 
@@ -140,15 +141,27 @@ async function findArchiveId(
   if (first !== undefined && 'archive' in first) return first.archive.id;
   if (second === undefined || 'error' in second) return null;
 
-  const remembered: string[] = [];
+  const states = await readFollowerStates(places, signal);
+  const remembered = states.flatMap(({ archive }) =>
+    archive?.place === places.first.archive ? archive.id : [],
+  );
+  return remembered.includes(second.archive.id) ? second.archive.id : (remembered[0] ?? null);
+}
+
+/** Returns what the followers on this host remember. */
+export async function readFollowerStates(
+  places: BackupPlaces,
+  signal: AbortSignal,
+): Promise<readonly FollowerState[]> {
+  const states: FollowerState[] = [];
   for (const directory of listStateDirs(places, true)) {
     // A state directory that cannot be read is named along with its spool.
-    const known = await withDeadline(clock, SILENCE_MS, signal, () => readKnownArchive(directory)).catch(
+    const state = await withDeadline(clock, SILENCE_MS, signal, () => readFollowerState(directory)).catch(
       () => null,
     );
-    if (known?.place === places.first.archive) remembered.push(known.id);
+    if (state !== null) states.push(state);
   }
-  return remembered.includes(second.archive.id) ? second.archive.id : (remembered[0] ?? null);
+  return states;
 }
 
 function asOtherArchive(

@@ -1,6 +1,7 @@
 import { isFollowed } from '../../backup/follow/follower-names.ts';
 import { describePosition, endOfEpoch, type Position } from '../../backup/restore/epoch-ends.ts';
 import { describeError, hasCode } from '../../base/errors.ts';
+import { quote } from '../../base/shell-quote.ts';
 import type { FailedLocation, OpenLocation, Sight } from './backup-places.ts';
 import type { SpoolLook } from './host-spools.ts';
 
@@ -43,7 +44,8 @@ function describeFailure(location: FailedLocation): string {
   const subject = describeLocation(location);
   const cause = describeError(error);
 
-  if (hasCode(error, 'other-archive')) return `${subject} was left out: ${cause}`;
+  if (hasCode(error, 'other-archive'))
+    return `${subject} has backups that the first lacks, and may be their only copy. To list or restore them, use --archive ${quote(location.place)}`;
   if (hasCode(error, 'missing', 'not-found')) return `${subject} is empty or not mounted: ${cause}`;
   return `${subject} cannot be read, and may have more: ${cause}. To try it alone, name it with --archive`;
 }

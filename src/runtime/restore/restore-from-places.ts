@@ -1,4 +1,5 @@
 import { assertDefaultTarget } from '../../backup/follow/ended-history.ts';
+import { isFollowed } from '../../backup/follow/follower-names.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import { isDataError } from '../../backup/recovery/unusable-source.ts';
 import { describePosition, newestEpoch, type Position } from '../../backup/restore/epoch-ends.ts';
@@ -29,6 +30,7 @@ import {
   type Sight,
   withLongSilenceLimit,
 } from './backup-places.ts';
+import { assertFirstIsMeant, assertOneHistory } from './place-conflicts.ts';
 import { describeLead, describeLeftOut, describeLocation } from './place-notes.ts';
 import { type RestoreControl, type RestoreOutcome, type RestoreRequest, restoreTo } from './run-restore.ts';
 
@@ -45,6 +47,8 @@ export interface PlacesOutcome extends RestoreOutcome {
   readonly highestKnownRevision: string;
   /** How many locations and later epochs could not be read. A raise that was not typed allows for each. */
   readonly unreadPlaces: number;
+  /** Of a follower's archive: the `--take-over-epoch` for a follower without state, if the cluster ID changes (rule F7). */
+  readonly takeOverEpoch?: number;
 }
 
 export interface PlacesControl extends RestoreControl {
@@ -75,7 +79,10 @@ export async function restoreFromPlaces(
   const sight = await lookAtPlaces(request.places, (archive) => examine(archive, request, signal), signal);
   for (const note of describeLeftOut(sight)) onNote(note);
 
+  if (request.isDefaultTarget) await assertFirstIsMeant(sight, request.places, signal);
+
   const sources = sight.open.map(asSource);
+  await assertOneHistory(sources, request.target, signal);
   for (const { found } of sources) {
     if (found.objection !== null) throw found.objection;
   }
@@ -101,6 +108,7 @@ export async function restoreFromPlaces(
       ...outcome,
       highestKnownRevision: String(reach.highest.revision),
       unreadPlaces: reach.unread,
+      ...(isFollowed(best.archive) && { takeOverEpoch: newestEpoch((sources[0] ?? best).ends) }),
       notes: [...outcome.notes, ...describeLowerRevision(BigInt(outcome.headRevision), reach)],
     };
   } catch (error) {

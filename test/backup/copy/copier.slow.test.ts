@@ -128,7 +128,9 @@ describe.for([
     const { store, from, history } = await lived(format);
     const copied = createMemoryArchiveStore({ grows });
     await copy(from, copied);
-    const keys = [...store.objects.keys()];
+    // Without the segment in which the copy ends, the two logs cannot be compared. See other-history.test.ts.
+    const atEnd = segmentKey(history.epoch.document.epoch, history.log.position.sequence);
+    const keys = [...store.objects.keys()].filter((key) => key !== atEnd);
     await history.takeOver();
     await history.write(2);
     const expected = await meaningOf(from);
@@ -309,7 +311,7 @@ describe('a copier leaves alone', () => {
       createMemoryArchiveStore(),
     ];
     await sampleArchive(other, 'a2');
-    await expectRefusal(from, other, 'holds archive a2, not a1');
+    await expectRefusal(from, other, 'has backups that archive a1 lacks: those of archive a2');
     await expectRefusal(from, store, 'is the same archive');
     await copy(from, to);
     await expectRefusal(await openArchive(to, ANY, never), to, 'is the same archive');

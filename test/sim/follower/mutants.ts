@@ -65,7 +65,7 @@ const BUGS: readonly Mutant[] = [
     name: 'follower-forgets-refusal',
     about: 'a refused follower takes the archive as soon as its writer is away (F7)',
     fault: 'foreign follower',
-    replace: { 'src/follower/standby-check.ts': { isRefused: () => () => false } },
+    replace: { 'src/follower/standby-check.ts': { findRefusal: () => () => null } },
   },
   {
     name: 'follower-spool-waits-for-etcd',

@@ -75,10 +75,11 @@ describe.each(CLUSTER_IDS)('the follower of $kind', ({ clusterId }) => {
     expect(writer.follower?.view()).toMatchObject({ role: 'writer', epoch: 1 });
   });
 
-  test('takes an archive without a writer, and the rightful follower’s advice brings it back', async () => {
+  test('takes an archive by mistake, and the rightful follower’s advice brings it back', async () => {
     const { world, writer } = await startWorld();
     const stranger = createStranger(world, clusterId);
     await stop(world, writer);
+    stranger.takesOverEpoch = 1;
     stranger.start();
     await awaitRole(world, stranger, 'writer');
 
@@ -115,12 +116,13 @@ describe.each(CLUSTER_IDS)('the follower of $kind', ({ clusterId }) => {
     await awaitRole(world, stranger, 'writer');
   });
 
-  test('begins a new epoch unasked on a new host, also if the silent writer is stopped meanwhile', async () => {
+  test('begins a new epoch on a new host, also if the silent writer is stopped meanwhile', async () => {
     const { world, writer } = await startWorld();
     for (const member of world.etcd.members) world.etcd.restart(member, null);
     await world.run(10_000);
 
     const successor = createStranger(world, clusterId);
+    successor.takesOverEpoch = clusterId === world.etcd.current.clusterId ? null : 1;
     successor.start();
     await world.run(20_000);
     await stop(world, writer);
@@ -128,6 +130,53 @@ describe.each(CLUSTER_IDS)('the follower of $kind', ({ clusterId }) => {
     await awaitRole(world, successor, 'writer');
     expect(successor.follower?.view().epoch).toBe(2);
   });
+});
+
+describe('with another cluster ID, and no writer', () => {
+  test('a follower without state is refused at each start, and changes nothing', async () => {
+    const { world, writer } = await startWorld();
+    await stop(world, writer);
+    const before = new Map(world.archive.storage.objects);
+
+    // Its first start finds no etcd, and must not make the archive its own.
+    const stranger = createStranger(world, 'b2');
+    const { etcd } = stranger;
+    for (const member of etcd.members) etcd.restart(member, null);
+    stranger.start();
+    await world.run(10_000);
+    stranger.kill();
+    etcd.serve(etcd.current);
+
+    for (let starts = 0; starts < 2; starts += 1) {
+      stranger.start();
+      expect(await awaitRefusal(world, stranger)).toMatch(/separate --archive.*--take-over-epoch 1/);
+    }
+    expect(world.archive.storage.objects).toEqual(before);
+
+    writer.start();
+    await world.run(5_000, 3);
+    await awaitRole(world, writer, 'writer');
+    expect(writer.follower?.view()).toMatchObject({ epoch: 1, endPins: [] });
+  });
+
+  test.each(['this release', 'release 0.8'])(
+    'a standby with the state of %s begins an epoch unasked',
+    async (release) => {
+      const { world, writer } = await startWorld(2);
+      const standby = world.followers[1] ?? expect.unreachable();
+      standby.start();
+      await awaitRole(world, standby, 'standby');
+
+      standby.kill();
+      await stop(world, writer);
+      if (release === 'release 0.8') standby.state = { id: standby.state.id, archive: standby.state.archive };
+      world.etcd.serve(world.etcd.createEmpty('b2'));
+
+      standby.start();
+      await awaitRole(world, standby, 'writer');
+      expect(standby.follower?.view()).toMatchObject({ epoch: 2, endPins: [{ epoch: 1 }] });
+    },
+  );
 });
 
 test('a twin that has compacted the evidence is refused because the writer stays behind', async () => {
@@ -266,6 +315,7 @@ test.each(['running', 'new'])(
       if (key === 'life.json') writer.freeze();
     };
     world.etcd.serve(world.etcd.createEmpty('b2'));
+    if (kind === 'new') for (const standby of world.followers.slice(1)) standby.takesOverEpoch = 1;
     world.startAll();
 
     for (let seconds = 0; seconds < 90; seconds += 1) {

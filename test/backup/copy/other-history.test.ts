@@ -1,0 +1,109 @@
+import { expect, test } from 'vitest';
+import { Copier } from '../../../src/backup/copy/copier.ts';
+import { openCopy } from '../../../src/backup/copy/open-copy.ts';
+import { segmentKey } from '../../../src/backup/format/object-keys.ts';
+import { type Archive, openArchive } from '../../../src/backup/log/archive.ts';
+import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
+import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
+import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
+import { clock } from '../../wait.ts';
+import { never } from '../sample-log.ts';
+import { otherRevisions } from './other-writes.ts';
+import { BASE, SampleHistory } from './sample-history.ts';
+
+/* Rule F2 for a copier: two logs are not joined because their numbers fit. */
+
+const REFUSAL = { code: 'other-history', hint: expect.stringContaining('the only copy of that data') };
+
+async function openCopier(from: Archive, store: MemoryArchiveStore, damage: string[] = []): Promise<Copier> {
+  const to = await openCopy(from, { store, keyHint: '' }, never);
+  const onDamage = (problem: string): void => void damage.push(problem);
+  return new Copier({ from, to, clock, ids: createSystemIds(), onDamage }, never);
+}
+
+async function copy(from: Archive, store: MemoryArchiveStore, damage: string[] = []): Promise<void> {
+  const copier = await openCopier(from, store, damage);
+  await copier.copyAll().finally(() => copier.close());
+}
+
+/** The copy has ten revisions after the full backup, and the original is back at five. */
+async function revert(): Promise<{ readonly original: SampleHistory; readonly to: MemoryArchiveStore }> {
+  const lost = await SampleHistory.begin(createMemoryArchiveStore());
+  await lost.write(10);
+  const to = createMemoryArchiveStore();
+  await copy(lost.archive, to);
+
+  const original = await SampleHistory.begin(createMemoryArchiveStore());
+  await original.write(5);
+  return { original, to };
+}
+
+async function writeOthers({ log, last }: SampleHistory, count: bigint): Promise<void> {
+  await log.write({ atMs: 1e6, leases: [], revisions: otherRevisions(last + 1n, last + count) });
+}
+
+test.for([2n, 5n, 9n])('a copy is left alone once the original has %s other writes', async (count) => {
+  const { original, to } = await revert();
+  const before = new Map(to.objects);
+  await writeOthers(original, count);
+
+  await expect(copy(original.archive, to)).rejects.toMatchObject(REFUSAL);
+  expect(to.objects).toEqual(before);
+});
+
+test('a running copier compares again while the copy is ahead', async () => {
+  const { original, to } = await revert();
+  const before = new Map(to.objects);
+  const copier = await openCopier(original.archive, to);
+  await copier.copyAll();
+
+  await writeOthers(original, 9n);
+  await expect(copier.current?.copyLog({ stopsAtGap: true })).rejects.toMatchObject(REFUSAL);
+  expect([to.objects, copier.current?.revision]).toEqual([before, 0n]);
+});
+
+test('a running copier goes on once the original has caught up with the same writes', async () => {
+  const { original, to } = await revert();
+  const copier = await openCopier(original.archive, to);
+  await copier.copyAll();
+
+  await original.write(9);
+  await copier.copyAll();
+  expect(copier.current?.revision).toBe(BASE + 14n);
+});
+
+test('a recovery’s epoch does not inherit the other history of the copy', async () => {
+  const { original, to } = await revert();
+  await writeOthers(original, 3n);
+  await original.restoreTo(original.last);
+
+  await expect(copy(original.archive, to)).rejects.toMatchObject(REFUSAL);
+});
+
+test('a gap follows an end of the copy that the original has lost', async () => {
+  const store = createMemoryArchiveStore();
+  const history = await SampleHistory.begin(store);
+  await history.takeOver();
+  await history.write(3);
+  const to = createMemoryArchiveStore();
+  await copy(history.archive, to);
+
+  const atEnd = segmentKey(1, history.log.position.sequence);
+  await history.takeOver();
+  await history.write(4);
+  await history.full();
+  store.objects.delete(atEnd);
+
+  const damage: string[] = [];
+  await copy(history.archive, to, damage);
+  expect(damage).toContain(`revisions ${BASE + 4n} to ${BASE + 4n} cannot be read from the log`);
+
+  const { epochs } = await surveyArchive(
+    await openArchive(to, { archiveId: null, owner: null }, never),
+    never,
+  );
+  expect(epochs[0]?.restorable).toMatchObject([
+    { from: '100', to: '103' },
+    { from: '107', to: '107' },
+  ]);
+});

@@ -1,0 +1,66 @@
+import { expect, test } from 'vitest';
+import { readEvent } from '../../../src/backup/format/events.ts';
+import type { ArchiveAccess } from '../../../src/framework/archiving/archive-access.ts';
+import { archiveWarningsOf } from '../../../src/framework/view/archive-warnings.ts';
+import { otherEvent } from '../../backup/copy/other-writes.ts';
+import { failingStore } from '../../backup/failing-store.ts';
+import { readBackOnly } from '../../backup/test-restores.ts';
+import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
+import { FORMED, world } from './archiving-world.ts';
+
+/* Rule F2 under a scheduler whose site, with its members and its archive, is reverted to a snapshot. */
+
+const WAIT_MS_MAX = 600_000;
+const SNAPSHOT_REVISION = 6n;
+
+function withCopy(second: MemoryArchiveStore): Partial<ArchiveAccess> {
+  const upkeep = { limits: { segmentMs: 0 }, testRestore: readBackOnly, retain: null, verification: null };
+  return { copy: { location: '/mnt/copy', open: () => Promise.resolve(second), ...upkeep } };
+}
+
+function listData({ objects }: MemoryArchiveStore): ReadonlyMap<string, Buffer> {
+  return new Map([...objects].filter(([key]) => key.startsWith('epochs/')));
+}
+
+test.for([
+  { archive: 'works', isAway: false, problem: 'has other writes in epoch 1' },
+  { archive: 'is away', isAway: true, problem: 'has other writes than the cluster' },
+])(
+  'the second location gets nothing of another history while the archive $archive',
+  async ({ isAway, problem }) => {
+    const second = createMemoryArchiveStore({ grows: false });
+    const lost = world(createMemoryArchiveStore({ grows: false }));
+    const before = lost.begin(FORMED, withCopy(second));
+    const writeAndCopy = async (count: number): Promise<void> => {
+      lost.member.write(count);
+      const isCopied = (): boolean =>
+        before.archiving.view().copy?.copiedRevision === String(lost.member.revision);
+      await lost.clock.runUntil(isCopied, WAIT_MS_MAX);
+    };
+
+    await writeAndCopy(Number(SNAPSHOT_REVISION) - 1);
+    const site = world(createMemoryArchiveStore({ grows: false }));
+    for (const [key, bytes] of lost.store.objects) site.store.objects.set(key, bytes);
+    await writeAndCopy(5);
+    const data = listData(second);
+
+    site.member.write(20);
+    site.member.tell = (answer) => {
+      const revisions = [...answer.events].map((event) => readEvent(event).modRevision);
+      const common = [...answer.events].filter((event) => readEvent(event).modRevision <= SNAPSHOT_REVISION);
+      const others = [...new Set(revisions)]
+        .filter((revision) => revision > SNAPSHOT_REVISION)
+        .map(otherEvent);
+      return [{ ...answer, events: [...common, ...others] }];
+    };
+    const open: ArchiveAccess['open'] = () => Promise.resolve(failingStore(site.store, () => isAway));
+    const { archiving } = site.begin({ ...before.record, generation: 2 }, { ...withCopy(second), open });
+    await site.clock.runUntil(() => archiving.view().copy?.state === 'refused', WAIT_MS_MAX);
+
+    const warnings = archiveWarningsOf(archiving.view(), site.clock.wallMs());
+    const message = String(warnings.find(({ code }) => code === 'archive-copy-stalled')?.message);
+    expect(message).toContain(problem);
+    expect(message).toMatch(/only copy.*`restore` with `--archive \S+`.*--archive-copy/);
+    expect(listData(second)).toEqual(data);
+  },
+);
