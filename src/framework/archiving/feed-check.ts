@@ -1,3 +1,4 @@
+import { laterOf } from '../../backup/backend/revision-key.ts';
 import { refuseOtherHistory } from '../../backup/copy/open-copy.ts';
 import { EVENTS_MAX, readHistoryEnd } from '../../backup/follow/history-end.ts';
 import { type EtcdEvent, isSameEvent, readEvent } from '../../backup/format/events.ts';
@@ -18,9 +19,11 @@ export async function assertFeedContinues(
   signal: AbortSignal,
 ): Promise<void> {
   const end = await readHistoryEnd(archive, epoch.document.epoch, signal);
+  // Every etcd begins at revision 1, with no keys.
+  const after = laterOf(end.revision - BigInt(EVENTS_MAX), 1n);
   const events = end.events
     .map(readEvent)
-    .filter(({ modRevision }) => modRevision > end.revision - BigInt(EVENTS_MAX))
+    .filter(({ modRevision }) => modRevision > after)
     .toSorted((one, other) => Number(one.modRevision - other.modRevision));
   if (events.length === 0) return;
 
