@@ -1,5 +1,6 @@
 import { laterOf } from '../../backup/backend/revision-key.ts';
 import { WRITER_PREFIX } from '../../backup/copy/copied-log.ts';
+import { assertFeedContinues } from '../../backup/copy/feed-check.ts';
 import { ArchiveError } from '../../backup/errors.ts';
 import { revisionOf } from '../../backup/log/full.ts';
 import { orAborted } from '../../base/deadline.ts';
@@ -8,7 +9,6 @@ import { option, sentences } from '../../base/message.ts';
 import { isInUse, type PublishedArchive, type PublishedCopy } from '../../protocol/api/archive-view.ts';
 import type { ArchiveRole } from './archive-role.ts';
 import { CopyFollower, type CopyProgress } from './copy-follower.ts';
-import { assertFeedContinues } from './feed-check.ts';
 import type { ClusterFacts } from './host.ts';
 import {
   endOf,
@@ -137,7 +137,8 @@ export class CopyRole implements Role {
     const keeper = this.#keeper;
     const [{ clock, ids, report }, { access }] = [keeper.shared, keeper.place];
     const opened = await orAborted(signal, keeper.shared.openCopy(keeper.place, signal));
-    await orAborted(signal, assertFeedContinues(keeper.shared, opened, signal));
+    const cluster = { members: keeper.shared.passes.members, connect: keeper.shared.access.connect, clock };
+    await orAborted(signal, assertFeedContinues({ ...opened, ...cluster }, signal));
 
     // The spool belongs to the archive, which catches up from it.
     const archiver = keeper.startArchiver(

@@ -1,21 +1,29 @@
-import { laterOf } from '../../backup/backend/revision-key.ts';
-import { refuseOtherHistory } from '../../backup/copy/open-copy.ts';
-import { EVENTS_MAX, readHistoryEnd } from '../../backup/follow/history-end.ts';
-import { type EtcdEvent, isSameEvent, readEvent } from '../../backup/format/events.ts';
 import { withDeadline } from '../../base/deadline.ts';
+import type { Clock } from '../../base/ports.ts';
 import { EtcdError, type StreamClient } from '../../etcd/port.ts';
-import type { OpenedArchive } from './host.ts';
-import type { Shared } from './shared.ts';
+import type { ArchiveSource, RevisionWatcherOptions } from '../archiver/revision-watcher.ts';
+import { laterOf } from '../backend/revision-key.ts';
+import { EVENTS_MAX, readHistoryEnd } from '../follow/history-end.ts';
+import { type EtcdEvent, isSameEvent, readEvent } from '../format/events.ts';
+import type { Archive, Epoch } from '../log/archive.ts';
+import { refuseOtherHistory } from './open-copy.ts';
 
 const COMPARE_MS_MAX = 30_000;
+
+interface FeedOptions extends Pick<RevisionWatcherOptions, 'connect'> {
+  /** The copy. */
+  readonly archive: Archive;
+  readonly epoch: Epoch;
+  readonly members: readonly ArchiveSource[];
+  readonly clock: Clock;
+}
 
 /**
  * Rejects unless the cluster may continue the end of the copy (rule F2). The archive is away, so a member is asked. If
  * that has compacted the end, the feed begins with a gap.
  */
 export async function assertFeedContinues(
-  { access, passes, clock }: Pick<Shared, 'access' | 'passes' | 'clock'>,
-  { archive, epoch }: OpenedArchive,
+  { archive, epoch, members, connect, clock }: FeedOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const end = await readHistoryEnd(archive, epoch.document.epoch, signal);
@@ -27,14 +35,12 @@ export async function assertFeedContinues(
     .toSorted((one, other) => Number(one.modRevision - other.modRevision));
   if (events.length === 0) return;
 
-  const furthest = passes.members.toSorted((one, other) =>
-    Number((other.revision ?? 0n) - (one.revision ?? 0n)),
-  );
+  const furthest = members.toSorted((one, other) => Number((other.revision ?? 0n) - (one.revision ?? 0n)));
   const url = furthest[0]?.url;
   if (url === undefined)
     throw new EtcdError('unavailable', 'there is no known member to read revisions from');
 
-  const client = access.connect(url, 'watch');
+  const client = connect(url, 'watch');
   const hasAll = await withDeadline(clock, COMPARE_MS_MAX, signal, async (within) => {
     const { revision } = await client.status(within);
     if (BigInt(revision) >= end.revision) return await hasEvents(client, events, within);
