@@ -35,6 +35,21 @@ describe('bursts', () => {
     ]);
   });
 
+  test('a Secret or a right that goes seconds before or after a burst gets its own command', async () => {
+    const accident = [
+      gone(5, 'secrets/shop/db'),
+      gone(5, 'deployments/shop/web'),
+      gone(9, 'configmaps/shop/web'),
+    ];
+    expect(
+      await proposed([gone(0, 'secrets/shop/leaked'), ...accident, gone(14, 'rolebindings/shop/eve')]),
+    ).toEqual([
+      '--namespace shop --to 2 --until 5 --before-deletion',
+      '--namespace shop --to 5 --until 6 --before-deletion',
+      '--namespace shop --to 1 --until 2 --before-deletion',
+    ]);
+  });
+
   test('a burst is a row of its own in JSON, and its deletions keep theirs', async () => {
     expect([...conclusionsJson(await summarise(ADD_ON), COMMANDS)]).toMatchObject([
       { kind: 'deletion', command: expect.stringContaining(at('priorityclasses/a')) as string },

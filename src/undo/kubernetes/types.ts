@@ -57,6 +57,13 @@ export function helmReleaseOf(object: ObjectKey): string | null {
   return isConfiguration(object) ? (HELM_VERSION.exec(object.key)?.[1] ?? null) : null;
 }
 
+const ACCESS = ['secrets', 'serviceaccounts', 'roles', 'rolebindings', 'clusterroles', 'clusterrolebindings'];
+
+/** Whether the object is a credential or a right. */
+export function grantsAccess(object: ObjectKey): boolean {
+  return ACCESS.includes(object.resource) && helmReleaseOf(object) === null;
+}
+
 /** The resources that stand for data, each with the resource without which Kubernetes erases it. */
 export const KEPT_BY: ReadonlyMap<string, string> = new Map([
   [VOLUMES, CLAIMS],

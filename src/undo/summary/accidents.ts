@@ -3,7 +3,7 @@ import { commonGroup, type Group, prefixOf } from '../causes/key-groups.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
 import { nameObject, type ObjectName } from '../kubernetes/names.ts';
 import { isContainer, NODES } from '../kubernetes/types.ts';
-import { type Deletion, LONG_RUN_MS, type Root, urgencyOf } from './deletions.ts';
+import { BURST_MS, type Deletion, LONG_RUN_MS, type Root, urgencyOf } from './deletions.ts';
 
 /** One deletion, or a burst of them, with what selects it. */
 export interface Accident
@@ -28,8 +28,6 @@ export interface Accident
   readonly outcome: 'undone' | 'recreated' | 'unknown' | null;
 }
 
-/** Deletions belong to one accident if they began at most this far apart. */
-const BURST_MS = 2_000;
 /** A CSINode goes with its Node, although the log rarely shows that. */
 const OF_NODES = [NODES, 'csinodes'];
 

@@ -7,6 +7,7 @@ import type { Mark, Start } from '../causes/marks.ts';
 import { type Moment, momentAt } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
+import { grantsAccess } from '../kubernetes/types.ts';
 
 /** Deletions in one group that followed each other closely, and those that Kubernetes made as a result. */
 export interface Deletion {
@@ -68,6 +69,8 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 /** A deletion has ended after this long without another start. */
 const QUIET_MS = 10_000;
+/** Deletions belong to one accident if they began at most this far apart. */
+export const BURST_MS = 2_000;
 /** A run that has gone on for this long is not the beginning of another one. */
 export const LONG_RUN_MS = 20_000;
 /** Revisions belong to different deletions if one deletes this many times more keys. */
@@ -230,6 +233,16 @@ function isOfNamespace({ first }: Run): boolean {
   return first.keys.object?.isNamespace === true;
 }
 
+/** The command for an accident must not give back what somebody has taken away on purpose seconds before or after. */
+function mayBeRevocation(run: Run): boolean {
+  const { roots } = run;
+  return (
+    !isRoutine(run) &&
+    roots.length > 0 &&
+    roots.every(({ object }) => object !== null && grantsAccess(object))
+  );
+}
+
 function continues(earlier: Run, later: Run): boolean {
   // The deletion of a Namespace is one of its own, unless another must be stopped together with it.
   const areUnderWay = earlier.underWay.length > 0 && later.underWay.length > 0;
@@ -237,7 +250,8 @@ function continues(earlier: Run, later: Run): boolean {
 
   const growth = later.startKeys / later.starts / (earlier.startKeys / earlier.starts);
   const isAlike = growth <= JUMP && growth >= 1 / JUMP;
-  const isClose = longestMs(earlier.lastStart, { atMs: later.fromMs }) <= QUIET_MS;
+  const pauseMsMax = mayBeRevocation(earlier) || mayBeRevocation(later) ? BURST_MS : QUIET_MS;
+  const isClose = longestMs(earlier.lastStart, { atMs: later.fromMs }) <= pauseMsMax;
   return isAlike && isClose && isRoutine(earlier) === isRoutine(later);
 }
 
