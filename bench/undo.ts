@@ -89,13 +89,15 @@ async function undoRuns(directory: string, repeats: number): Promise<ReadonlyMap
   const cluster = await createScheduledCluster({ name: 'undo', home: null, artifact: 'checkout' });
   try {
     await (await cluster.deploy())();
-    const etcd3 = new Etcd3({ hosts: (await view(cluster.api)).endpoints.client });
+    const { endpoints, epoch } = await view(cluster.api);
+    const etcd3 = new Etcd3({ hosts: endpoints.client });
+    const target = ['--scheduler', cluster.api, '--into-other-cluster', epoch?.clusterId ?? ''];
     for (const [prefix, keys] of [
       [PREFIX, 100],
       [LARGE_PREFIX, WRITES],
     ] as const) {
       const all: Run[] = [];
-      const args = ['--prefix', prefix, '--to', 'head', '--yes', '--scheduler', cluster.api];
+      const args = ['--prefix', prefix, '--to', 'head', '--yes', ...target];
       while (all.length < repeats) {
         all.push(await runCommand(directory, ['backup', 'undo', ...args]));
         const { deleted, header } = await etcd3.delete().prefix(prefix);

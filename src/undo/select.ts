@@ -43,8 +43,7 @@ export async function selectInSnapshot(
   const { scope, selection, etcdPrefixes } = await findSnapshotScope(request.scope, snapshot, true);
   await protectSelectedVolumes(selection, { client, etcdPrefixes, protect, signal: snapshot.signal });
 
-  const whyOnlyMissing =
-    'a snapshot file has no backup of the present values, and does not say which cluster it is from';
+  const whyOnlyMissing = 'a snapshot file has no backup of the present values';
   return {
     request,
     scope,
