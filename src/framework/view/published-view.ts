@@ -8,7 +8,9 @@ import type { EtcdMember } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { isUninstalling } from '../../protocol/record/cluster-record.ts';
 import type { Disruption, Intent, SpaceRecord } from '../../protocol/record/open-changes.ts';
+import { clusterOriginOf } from '../../protocol/record/origin.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import { BY_BOOTSTRAP_RESTORE } from '../../reconcile/recovery/new-recovery.ts';
 import type { SchedulerConfig } from '../config.ts';
 import { plansOf } from './plans.ts';
 import { endpointsOf } from './published-endpoints.ts';
@@ -38,6 +40,7 @@ export function publishedViewOf(
   const { record, decision, mesos } = snapshot;
   const members = record === null ? [] : membersOf(record, snapshot);
   const urls = { scheduler: by.scheduler.url, master: masterUrlOf(mesos) };
+  const earlierClusterIds = record === null ? [] : earlierClusterIdsOf(record, config);
   return assessed({
     atMs: snapshot.atMs,
     build: by.build,
@@ -51,6 +54,7 @@ export function publishedViewOf(
     size: record?.size ?? config.spec.size ?? DEFAULT_CLUSTER_SIZE,
     scaling: record?.scaling == null ? null : scalingOf(record.scaling),
     epoch: record === null ? null : epochOf(record),
+    ...(earlierClusterIds.length > 0 && { earlierClusterIds }),
     health: decision?.health ?? { state: 'forming', voters: 0, healthyVoters: 0, leader: null },
     members,
     endpoints: servedEndpointsOf(snapshot, members) ?? { client: [], peer: [] },
@@ -115,6 +119,13 @@ function servedEndpointsOf(
 function epochOf(record: ClusterRecord): PublishedView['epoch'] {
   const { number, attempt, phase, clusterId } = record.epoch;
   return { number, attempt, phase, clusterId };
+}
+
+/** A rehearsal begins with a recovery from the real cluster's epoch, and yet is another cluster (rule H8). */
+function earlierClusterIdsOf(record: ClusterRecord, { isRehearsal }: SchedulerConfig): string[] {
+  const own = record.recoveries.filter(({ by }) => isRehearsal !== true || by !== BY_BOOTSTRAP_RESTORE);
+  const ids = [clusterOriginOf(record)?.movedFrom, ...own.map(({ oldEpoch }) => oldEpoch?.clusterId)];
+  return [...new Set(ids)].flatMap((id) => (id == null || id === record.epoch.clusterId ? [] : id));
 }
 
 function spaceWorkOf({ round, relief, disarm }: SpaceRecord): PublishedView['space'] {

@@ -256,6 +256,8 @@ export const publishedViewSchema = z.object({
       clusterId: z.string().nullable(),
     })
     .nullable(),
+  /** The etcd cluster IDs from before the move and the latest recoveries. Absent if there are none. */
+  earlierClusterIds: z.array(z.string()).optional(),
   health: z.object({
     state: z.enum(CLUSTER_HEALTH_STATES),
     voters: z.number().int().min(0),

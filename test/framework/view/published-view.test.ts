@@ -377,6 +377,24 @@ describe('the published view of a recovery', () => {
     expect(JSON.stringify(shown)).not.toContain('/secret');
   });
 
+  it('has the cluster IDs from before a move and a recovery, but a rehearsal lacks the real cluster’s', () => {
+    const result = RECOVERY_REPORT.result ?? expect.unreachable();
+    const file = { ...result.file, clusterOrigin: { movedFrom: 'a1' } };
+    const restored = {
+      ...RECOVERY_REPORT,
+      by: '--bootstrap=restore',
+      oldEpoch: { number: 1, clusterId: 'a2' },
+    };
+    const idsOf = (report: typeof RECOVERY_REPORT, isRehearsal: boolean): readonly string[] | undefined => {
+      const epoch = { ...recovered.epoch, source: { kind: 'adopted' } } as const;
+      const record = { ...recovered, epoch, recoveries: [report] };
+      return publishedViewOf({ ...snapshot(null), record }, { ...CONFIG, isRehearsal }, BY).earlierClusterIds;
+    };
+
+    expect(idsOf({ ...restored, result: { ...result, file } }, false)).toEqual(['a1', 'a2']);
+    expect(idsOf(restored, true)).toBeUndefined();
+  });
+
   it('warns about a possible loss for three days, and about a kept disk until it is discarded', () => {
     const codesAfter = (days: number): readonly string[] => {
       const atMs = RECOVERY_REPORT.decidedAtMs + days * 86_400_000;
