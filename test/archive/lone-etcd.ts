@@ -93,16 +93,7 @@ export async function startLoneEtcd(
     client,
     etcd3,
     stop,
-    snapshot: async () => {
-      const stream = await etcd3.maintenance.snapshot();
-      const pieces: Buffer[] = [];
-      await new Promise<void>((resolve, reject) => {
-        stream.on('data', ({ blob }: { blob: Buffer }) => pieces.push(blob));
-        stream.on('end', () => resolve());
-        stream.on('error', reject);
-      });
-      return Buffer.concat(pieces);
-    },
+    snapshot: () => takeSnapshot(etcd3),
   };
 }
 
@@ -128,4 +119,15 @@ export async function restoreSnapshot(
       cwd: join(dataDirectory, '..'),
     },
   );
+}
+
+export async function takeSnapshot(etcd3: Etcd3): Promise<Buffer> {
+  const stream = await etcd3.maintenance.snapshot();
+  const pieces: Buffer[] = [];
+  await new Promise<void>((resolve, reject) => {
+    stream.on('data', ({ blob }: { blob: Buffer }) => pieces.push(blob));
+    stream.on('end', () => resolve());
+    stream.on('error', reject);
+  });
+  return Buffer.concat(pieces);
 }

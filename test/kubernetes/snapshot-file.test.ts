@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { quote } from '../../src/base/shell-quote.ts';
+import { takeSnapshot } from '../archive/lone-etcd.ts';
 import { PROGRAM } from '../built-program.ts';
 import { blocksUnder } from '../manual/command-blocks.ts';
 import { skipWithout } from '../needs.ts';
@@ -28,15 +29,7 @@ async function deleteAfterSnapshot(context: TestContext): Promise<Accident> {
   await trial.shell('kubectl create secret generic db --namespace shop --from-literal password=hunter2');
   const before = await trial.shell(SHOW);
 
-  const stream = await trial.etcd3.maintenance.snapshot();
-  const parts: Buffer[] = [];
-  await new Promise<void>((resolve, reject) => {
-    stream
-      .on('data', ({ blob }) => parts.push(blob))
-      .on('end', resolve)
-      .on('error', reject);
-  });
-  writeFileSync(join(trial.directory, 'yesterday.db'), Buffer.concat(parts));
+  writeFileSync(join(trial.directory, 'yesterday.db'), await takeSnapshot(trial.etcd3));
   await trial.shell('kubectl delete secret db --namespace shop');
 
   // This cluster has no configuration directory, so the environment names its scheduler.
