@@ -201,6 +201,8 @@ describe.skipIf(isSkipped)('dcos etcd', () => {
 
   test('uninstalls the cluster, and says how to remove the service', async () => {
     expect(await outputOf('uninstall', NAME)).toContain(`dcos etcd ${NAME} uninstall --destroy-data`);
-    expect(await outputOf('uninstall', '--destroy-data', NAME)).toContain('run dcos package uninstall etcd');
+    expect(await outputOf('uninstall', '--destroy-data', '--discard-unarchived', NAME)).toContain(
+      'run dcos package uninstall etcd',
+    );
   });
 });

@@ -52,13 +52,6 @@ test('all files are ASCII without Unicode escapes, as the Universe requires', ()
   for (const text of Object.values(FILES)) expect(text).not.toMatch(/[^\n -~]|\\u/);
 });
 
-test('the notes say that clients must stop before an uninstall, because members take writes to the end', () => {
-  expect(json('package.json')).toMatchObject({
-    postInstallNotes: expect.stringContaining('Stop all clients before you uninstall'),
-    postUninstallNotes: expect.stringContaining('the backups may lack their last writes'),
-  });
-});
-
 test('the package offers an update from our releases, and none from revisions 0 to 2', () => {
   expect(json('package.json')).toMatchObject({
     name: 'etcd',

@@ -5,7 +5,6 @@ import { whyUnreadable } from '../../backup/recovery/readable-point.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { describeError } from '../../base/errors.ts';
 import { runningClock } from '../../base/running-clock.ts';
-import { EtcdError } from '../../etcd/port.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { type LastWrites, uninstallAlarmOf } from '../../protocol/record/last-writes.ts';
 import type { Closing, LocationEnd, SpoolEnd } from '../../reconcile/observation.ts';
@@ -131,7 +130,7 @@ export class ClosingWork {
     try {
       const { clusterId } = await client.status(signal);
       if (clusterId !== round.record.epoch.clusterId || client.raiseAlarm === undefined)
-        throw new EtcdError('protocol', `${member.url} is no member of this cluster`);
+        return { problem: `${member.url} is no member of this cluster` };
 
       await client.raiseAlarm(alarm, 'CORRUPT', signal);
       const { revision } = await client.status(signal);

@@ -2,7 +2,7 @@ import { describeError } from '../../base/errors.ts';
 import { type Clock, LOG_ENTRIES_MAX, type Logger, type StateStore } from '../../base/ports.ts';
 import { countOf } from '../../base/quantities.ts';
 import type { Timeline, TimelineEntry, TimelineEvent } from '../../protocol/api/timeline.ts';
-import type { PublishedView } from '../../protocol/api/view.ts';
+import { isBeingRemoved, type PublishedView } from '../../protocol/api/view.ts';
 import {
   BATCH_ENTRIES_MAX,
   decodeBatches,
@@ -101,7 +101,7 @@ export function createTimelineKeeper({ store, clock, log, isActive }: TimelineKe
     if (view === null) return;
     changesIn(view, clock.monotonicMs()).forEach(note);
     // A write during an uninstall could create the scheduler's state again.
-    if (view.cluster !== null && view.uninstall?.confirmed !== true && busySinceMs === null)
+    if (view.cluster !== null && !isBeingRemoved(view) && busySinceMs === null)
       void writeInBackground(view.cluster, view.framework.generation);
   };
   const problem = (): string | null => {

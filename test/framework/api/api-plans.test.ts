@@ -111,6 +111,23 @@ describe('plans', () => {
     });
   });
 
+  test('only `true` gives up the writes that no backup has', async () => {
+    const submitted: unknown[] = [];
+    const submit: SubmitCommand = (command) => ACCEPTED(command).finally(() => submitted.push(command));
+
+    for (const discardUnarchived of [true, 'false']) {
+      const body = JSON.stringify({ destroyData: true, discardUnarchived });
+      await apiOf(sampleView(), { submit }).request(
+        'http://127.0.0.1/v1/uninstall',
+        { method: 'POST', body },
+        NEAR,
+      );
+    }
+
+    const usual = { kind: 'uninstall', by: 'operator', destroyData: true };
+    expect(submitted).toEqual([{ ...usual, discardUnarchived: true }, usual]);
+  });
+
   test('an uninstall can be cancelled, but not once the service is uninstalled', async () => {
     const submitted: unknown[] = [];
     const cancel = async (view: PublishedView) => {

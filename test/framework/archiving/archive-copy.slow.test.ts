@@ -179,7 +179,7 @@ test('a place that holds another archive is refused, and an emptied one is fille
   const { second, view, until, copied, codes } = setUp();
   await sampleArchive(second, 'another');
   await until(() => view().state === 'refused');
-  expect(view().problem).toContain('holds archive another');
+  expect(view().problem).toContain('those of archive another');
   second.objects.clear();
   await copied();
   await until(() => view().lastSurvey != null);
