@@ -30,7 +30,7 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'archive-copy-stalled': row('warning', 'data', 'CopyStalled', {
     meaning:
-      'The second backup location cannot be written, or holds something else. The first is not affected.',
+      'The second backup location cannot be written, or has backups that the first lacks. The first is not affected.',
     remedy: 'Fix the cause in the message. The second backup location then catches up.',
     next: CHECK,
   }),

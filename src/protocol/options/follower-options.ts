@@ -37,7 +37,7 @@ const FOLLOWER_OPTIONS = {
   takeOverEpoch: {
     ...OPTIONS.takeOverEpoch,
     about:
-      'Lets a follower that was refused take the archive from the etcd of this epoch, once nobody writes there.',
+      'Lets a follower take the archive from the etcd of this epoch, once nobody writes there. A new follower needs it after a restore that has changed the cluster ID.',
     otherwise: 'an archive stays with its cluster',
   },
   archiveFormat: {
