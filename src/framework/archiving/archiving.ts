@@ -17,7 +17,7 @@ import type { PlaceWatch } from './archive-window.ts';
 import { ClosingWork } from './closing.ts';
 import { cancelledRestores } from './final-full.ts';
 import { type ArchivePass, deriveFacts } from './passes.ts';
-import { isBorrowed, type Look, lookAt, lookAtSpool, ONLY_READS, type Place, placesIn } from './places.ts';
+import { isBorrowed, type Look, lookAt, lookAtSpool, ONLY_READS, type Place, placesIn, withoutOtherHistory } from './places.ts';
 import { placeWith } from './restore-place.ts';
 import { createSchedulerHost, type SchedulerHost } from './scheduler-host.ts';
 import type { ArchivingOptions } from './shared.ts';
@@ -144,7 +144,8 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
         : this.places;
     const limitMs = isHurried && places.length > 1 ? HURRIED_MS : undefined;
     const options = { clock, record, waiting: [...spool.stretches, ...inMemory], limitMs };
-    const looks = await Promise.all(places.map((place) => lookAt(place, options, signal)));
+    const found = await Promise.all(places.map((place) => lookAt(place, options, signal)));
+    const looks = await withoutOtherHistory(found, record.epoch.number, signal);
     signal.throwIfAborted();
     const before = this.#whyCopyIsRead;
     // A survey that outlasts its outage must not leave a warning behind.

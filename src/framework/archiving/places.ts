@@ -1,5 +1,6 @@
 import { readSpoolFiles, type Stretch } from '../../backup/archiver/spool-files.ts';
 import { withWaiting } from '../../backup/archiver/spool-overlay.ts';
+import { compareEpoch } from '../../backup/copy/epoch-relation.ts';
 import { ArchiveError, isKeyError } from '../../backup/errors.ts';
 import { type Archive, loadEpoch, openArchive, scanEpochs } from '../../backup/log/archive.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
@@ -161,6 +162,8 @@ export interface Look {
   readonly seen: SeenStore;
   /** What a recovery reads there. */
   readonly archive: Archive | null;
+  /** The same without the revisions that wait in the spool or in memory. */
+  readonly stored?: Archive;
 }
 
 export interface LookOptions {
@@ -197,10 +200,32 @@ export async function lookAt(place: Place, options: LookOptions, signal: AbortSi
     return {
       seen: { ...named, ...holdings, ...rival, kind: 'holds', end: await findArchiveEnd(archive, signal) },
       archive,
+      stored,
     };
   } catch (error) {
     return { seen: { ...named, ...unreadable(error, place.access) }, archive: null };
   }
+}
+
+/**
+ * Rule F2. After the site was reverted to a snapshot, the copy has writes that the cluster never made. A recovery must
+ * not take those, nor add the spool to them. Never rejects.
+ */
+export async function withoutOtherHistory(
+  looks: readonly Look[],
+  epoch: number,
+  signal: AbortSignal,
+): Promise<readonly Look[]> {
+  const [first, second] = looks;
+  if (first?.archive == null || second?.stored === undefined) return looks;
+
+  // A place that fails now shows that when it is read.
+  const pair = { from: first.archive, to: second.stored };
+  if ((await compareEpoch(pair, epoch, signal).catch(() => null)) !== 'other') return looks;
+
+  const problem = `it has other writes in epoch ${epoch} than the archive`;
+  const named = { name: 'copy', place: second.stored.store.place } as const;
+  return [first, { seen: { ...named, kind: 'unreadable', problem, cause: 'content' }, archive: null }];
 }
 
 /** Returns what the spool holds, and an entry for the list of places if any of it cannot be read. Never rejects. */

@@ -2,6 +2,8 @@ import { expect, test } from 'vitest';
 import { readEvent } from '../../../src/backup/format/events.ts';
 import type { ArchiveAccess } from '../../../src/framework/archiving/archive-access.ts';
 import { archiveWarningsOf } from '../../../src/framework/view/archive-warnings.ts';
+import type { SeenPlace } from '../../../src/reconcile/places/sight.ts';
+import { never } from '../../backup/sample-log.ts';
 import { otherEvent } from '../../backup/copy/other-writes.ts';
 import { failingStore } from '../../backup/failing-store.ts';
 import { readBackOnly } from '../../backup/test-restores.ts';
@@ -62,5 +64,13 @@ test.for([
     expect(message).toContain(problem);
     expect(message).toMatch(/only copy.*`restore` with `--archive \S+`.*--archive-copy/);
     expect(listData(second)).toEqual(data);
+    if (isAway) return;
+
+    let places: readonly SeenPlace[] = [];
+    void archiving.survey(never).then((found) => {
+      places = found;
+    });
+    await site.clock.runUntil(() => places.length > 0, WAIT_MS_MAX);
+    expect(places, 'what a recovery may read').toMatchObject([{ kind: 'holds' }, { kind: 'unreadable' }]);
   },
 );
