@@ -296,10 +296,12 @@ describe('a spool on this host', () => {
     const site = new TwoLocations(context);
     await site.write('first', 20);
     await site.spool('state', await site.write('second', 20, { archiveId: 'a2' }), 21, 25);
-    expect((await site.restore()).stdout).not.toContain('the spool');
+    expect(reportOf(await site.restore('--json', '--to', 'head'))).toMatchObject({
+      notes: [expect.not.stringContaining('the spool')],
+    });
 
     writeFileSync(site.path('state/spool/0000000002'), 'x'.repeat(1000));
-    expect((await site.restore()).stdout).toContain(
+    expect((await site.restore('--to', 'head')).stdout).toContain(
       `${site.path('state/spool')} cannot be read, and may have more`,
     );
   });
