@@ -17,7 +17,16 @@ import type { PlaceWatch } from './archive-window.ts';
 import { ClosingWork } from './closing.ts';
 import { cancelledRestores } from './final-full.ts';
 import { type ArchivePass, deriveFacts } from './passes.ts';
-import { isBorrowed, type Look, lookAt, lookAtSpool, ONLY_READS, type Place, placesIn, withoutOtherHistory } from './places.ts';
+import {
+  isBorrowed,
+  type Look,
+  lookAt,
+  lookAtSpool,
+  ONLY_READS,
+  type Place,
+  placesIn,
+  withoutOtherHistory,
+} from './places.ts';
 import { placeWith } from './restore-place.ts';
 import { createSchedulerHost, type SchedulerHost } from './scheduler-host.ts';
 import type { ArchivingOptions } from './shared.ts';
