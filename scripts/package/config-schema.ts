@@ -1,3 +1,4 @@
+import { DEFAULT_KEEP } from '../../src/protocol/options/archive-options.ts';
 import { neededDiskMb } from '../../src/protocol/options/disk-and-memory.ts';
 import { findOption } from '../../src/protocol/options/option-names.ts';
 import { SCHEMES } from '../../src/protocol/stores/store-kinds.ts';
@@ -107,10 +108,16 @@ function forbid(reason: string, condition: JsonSchema): JsonSchema {
   return { anyOf: [{ required: [reason] }, { not: condition }] };
 }
 
+const FORMER_DEFAULTS: Readonly<Record<string, readonly (string | number)[]>> = {
+  'scheduler.zk': [DCOS_ZOOKEEPER + FORMER_ZK_PATH],
+  'archive.keep_fulls': [DEFAULT_KEEP.fulls],
+  'archive.keep_seconds': [DEFAULT_KEEP.ms / 1000],
+};
+
 /** Cosmos fills in the defaults before it validates, so only a different value shows that the user has set a key. */
 function isChanged(key: string): JsonSchema {
   // The web interface stores defaults as if the user had set them, so a former default is no change either.
-  const former = key === 'scheduler.zk' ? [DCOS_ZOOKEEPER + FORMER_ZK_PATH] : [];
+  const former = FORMER_DEFAULTS[key] ?? [];
   return has(key, { not: { enum: [CURRENT_PROPERTIES[key]?.default ?? '', ...former] } });
 }
 

@@ -18,6 +18,7 @@ import {
   type Tone,
 } from './phrase.ts';
 import { type ProblemCode, toneFor } from './problems.ts';
+import { retentionLines } from './retention-status.ts';
 import { storageLines } from './storage-status.ts';
 
 const PROBLEM_STATES: Readonly<Record<Exclude<PublishedArchive['state'], 'following'>, Highlight>> = {
@@ -78,6 +79,7 @@ export function archiveDetails(archive: PublishedArchive, atMs: number): readonl
       : [
           statusLine('second location', ...copySummary(copy)),
           ...storageLines('its storage', copy.storage),
+          ...retentionLines('its retention', copy.retention, '--archive-copy-keep'),
           verdictLine('its test restore', lastTestOf(copy, atMs), copy.lastVerification, atMs),
           ...listingLines('its listing', copy, atMs),
         ];
@@ -98,6 +100,7 @@ export function archiveDetails(archive: PublishedArchive, atMs: number): readonl
     ...listingLines('last listing', archive, atMs),
     statusLine('format', savingOf(archive)),
     ...storageLines('storage', archive.storage),
+    ...retentionLines('retention', archive.retention, '--archive-keep'),
     ...gapsAfterFirstBackup(archive).map((gap) => {
       const history = isClosedGap(archive, gap) ? '; a later full backup has closed the gap' : '';
       return statusLine('missing', `revisions ${gap.from} to ${gap.to} (${gap.reason})${history}`);

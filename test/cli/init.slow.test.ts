@@ -53,11 +53,10 @@ test('init asks in a terminal until an answer is valid, and other commands take 
   const printed = await initInTerminal(context, answers);
   expect(printed).toContain('Allowed choices are systemd');
   expect(printed).toContain(`etcd-mesos start --config '${directory}'`);
-  expect(JSON.parse(readFileSync(join(directory, 'options.json'), 'utf8'))).toMatchObject({
-    mem: '5GiB',
-    'archive-keep-thinned': 'monthly=12',
-    archive,
-  });
+  const options: unknown = JSON.parse(readFileSync(join(directory, 'options.json'), 'utf8'));
+  expect(options).toMatchObject({ mem: '5GiB', 'archive-keep-thinned': 'monthly=12', archive });
+  // It would replace the period of an archive that exists.
+  expect(options).not.toHaveProperty('archive-keep');
 
   const listed = await runCli(['backup', 'list'], { ETCD_MESOS_CONFIG: directory });
   expect(listed.stderr).toContain(archive);

@@ -2,7 +2,7 @@ import { cpSync, globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFil
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, type TestContext, test } from 'vitest';
-import { lengthenRule } from '../../src/backup/upkeep/stored-rule.ts';
+import { storeRule } from '../../src/backup/upkeep/stored-rule.ts';
 import { DAY_MS } from '../../src/base/duration.ts';
 import { openArchiveToChange } from '../../src/runtime/archive/archive-place.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
@@ -100,10 +100,10 @@ test('prune obeys a file in ETCD_MESOS_CONFIG, and deletes nothing by default if
 test('prune keeps the period that a scheduler has stored, also after the thinning is ended', async (context) => {
   const { prune, fulls, location } = clusterWith(context, {});
   const archive = await openArchiveToChange({ archive: location }, { readOnly: false }, never);
-  await lengthenRule(archive, { keepFulls: 7, keepMs: 70 * DAY_MS }, never);
+  await storeRule(archive, { keepFulls: 7, keepMs: 70 * DAY_MS }, never);
   for (const args of [[], ['--keep-thinned=none'], []]) await prune(args);
   expect(fulls()).toBe(71);
-  await lengthenRule(archive, { keepFulls: 1, keepMs: DAY_MS }, never);
+  await storeRule(archive, { keepFulls: 1, keepMs: DAY_MS }, never);
   await prune([], { ETCD_MESOS_ARCHIVE_KEEP: '50d' });
   expect(fulls()).toBe(51);
   await prune();

@@ -45,6 +45,17 @@ test('zeros, fractions, large numbers and special characters reach the scheduler
   });
 });
 
+test('the package names no retention of its own, so the archive’s holds', () => {
+  const options = schedulerOptions({ archive: { directory: '/mnt/archive' } });
+  expect(options).toMatchObject({ archiveKeepMs: null, archiveKeepFulls: null });
+});
+
+test('the usual retention, which the web interface has stored, needs no archive', () => {
+  const options = { archive: { keep_fulls: 7, keep_seconds: 2_592_000 } };
+  expect(checkOptions(options)).toEqual([]);
+  expect(schedulerOptions(options)).toMatchObject({ archive: null });
+});
+
 test('the schema has the same limits as the scheduler', () => {
   for (const { key, option } of OFFERED_OPTIONS) {
     const { kind } = optionSpec(option);

@@ -11,11 +11,12 @@ import {
   readRetention,
   withoutPins,
 } from '../log/stored-retention.ts';
+import { type AskedRetention, isNewPlace, windowOf } from '../upkeep/stored-rule.ts';
 import { beginCopiedEpoch, type CopierOptions, copyAndReport } from './epoch-copier.ts';
 
 /** Makes the copy keep at least what the original keeps, and returns the pins that came from there. */
 export async function copyRetention(
-  { from, to, onDamage, onCopyDamage = onDamage, policy }: CopierOptions,
+  { from, to, onDamage, onCopyDamage = onDamage, policy = {} }: CopierOptions,
   takesPin: (pin: Pin) => Promise<boolean>,
   signal: AbortSignal,
 ): Promise<readonly Pin[]> {
@@ -28,11 +29,11 @@ export async function copyRetention(
     const taken: Pin[] = [];
     for (const pin of theirs.pins) if (await takesPin(pin)) taken.push(pin);
 
-    const { pins } = await changeRetention(
-      to,
-      (ours) => merged(ours, { ...theirs, pins: taken }, policy),
-      signal,
-    );
+    const merge = async (ours: Retention): Promise<Retention> => {
+      const isNew = ours.window === null && (await isNewPlace(to, signal));
+      return merged({ ...ours, ...(isNew && { window: theirs.window }) }, { ...theirs, pins: taken }, policy);
+    };
+    const { pins } = await changeRetention(to, merge, signal);
     return pins.filter((pin) => hasPin(taken, pin));
   } catch (error) {
     // The backups must be copied all the same.
@@ -42,14 +43,17 @@ export async function copyRetention(
   }
 }
 
-/** Whoever shortens the original's rule has not seen what that would delete in the copy (rule H3). */
-function merged(ours: Retention, theirs: Retention, policy: CopierOptions['policy']): Retention {
+/** Whoever shortens the original's rule or period has not seen what that would delete in the copy (rule H3). */
+function merged(ours: Retention, theirs: Retention, asked: AskedRetention): Retention {
   const { pins, unpinned } = withoutPins(ours, (pin) => hasPin(theirs.unpinned, pin));
-  const configured = policy && { keepFulls: policy.keepFulls, keepMs: policy.keepMs };
+  const longest = ours.window && {
+    keepFulls: Math.max(ours.window.keepFulls, theirs.window?.keepFulls ?? 0),
+    keepMs: Math.max(ours.window.keepMs, theirs.window?.keepMs ?? 0),
+  };
   return {
     thinning: longerOf(ours.thinning, theirs.thinning),
     confirmedAtMs: Math.max(ours.confirmedAtMs, theirs.confirmedAtMs),
-    window: ours.window ?? configured ?? theirs.window,
+    window: windowOf(asked, longest),
     pins: [...pins, ...theirs.pins.filter((pin) => !hasPin([...pins, ...unpinned], pin))],
     unpinned,
   };

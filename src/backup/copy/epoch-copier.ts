@@ -9,7 +9,7 @@ import { byRevision, type Full, lossOfData, revisionOf, scanFulls } from '../log
 import { findLogEnd } from '../log/log-end.ts';
 import { isUnread } from '../store/unreadable-parts.ts';
 import { paced, type Rest } from '../upkeep/pace.ts';
-import type { RetentionPolicy } from '../upkeep/retention-policy.ts';
+import type { AskedRetention } from '../upkeep/stored-rule.ts';
 import type { VerifyProgress } from '../upkeep/verify.ts';
 import { CopiedLog } from './copied-log.ts';
 import { copyFull } from './copy-full.ts';
@@ -31,8 +31,8 @@ export interface CopierOptions {
   readonly onFull?: (full: Full) => void;
   /** Paces the full backups of an epoch, except while the log waits for them. */
   readonly rest?: ((epoch: number) => Promise<void>) | undefined;
-  /** What a scheduler keeps in the copy. Without it, a new copy gets the original's period. */
-  readonly policy?: RetentionPolicy | undefined;
+  /** What a scheduler keeps in the copy. Without it, the copy keeps at least the original's period. */
+  readonly policy?: AskedRetention | undefined;
   /** A scheduler writes the CAs' keys to each place itself. */
   readonly skipsKeys?: true;
 }

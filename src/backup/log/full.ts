@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { orAborted } from '../../base/deadline.ts';
+import { hasCode } from '../../base/errors.ts';
 import { mapAhead } from '../../base/map-ahead.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { EtcdStatus, StreamClient } from '../../etcd/port.ts';
@@ -92,8 +93,8 @@ export async function putSnapshot(
 }
 
 /**
- * Streams a snapshot to the store, verifies etcd's hash, and then writes `full.json`. A failure may leave the snapshot
- * in the store. Without `full.json`, that snapshot does not count as a backup.
+ * Streams a snapshot to the store, verifies etcd's hash, and then writes `full.json`. A crash or an outage of the store may
+ * leave the snapshot there. Without `full.json`, that snapshot does not count as a backup.
  *
  * Rejects with {@link ArchiveError} (`corrupt`) if the hash is wrong or the revision is below `revisionAtLeast`.
  */
@@ -127,14 +128,22 @@ export async function putFull(
   // A full backup under an empty mount point would pass for the archive, whose identity it carries.
   await reopenArchive(archive, signal);
   const form = await putData(archive, key, checked(), signal, content.onSent);
+
+  // Pruning would keep it for the whole retention, because it cannot tell that there never was a `full.json`.
+  const discard = async (error: unknown): Promise<never> => {
+    await store.remove(key, signal).catch(() => undefined);
+    throw error;
+  };
   const stored = { ...form, sizeBytes: hashes.sizeBytes };
-  const revisions = await revisionsIn(databaseFile(store, key, stored, signal));
+  const revisions = await revisionsIn(databaseFile(store, key, stored, signal)).catch(discard);
   const { revisionAtLeast } = content.about;
   if (revisions.revision !== null && BigInt(revisions.revision) < BigInt(revisionAtLeast)) {
-    throw new ArchiveError(
-      'corrupt',
-      `the snapshot ${key} is stale. It ends at revision ${revisions.revision}, ` +
-        `but the member had already reported revision ${revisionAtLeast}`,
+    await discard(
+      new ArchiveError(
+        'corrupt',
+        `the snapshot ${key} is stale. It ends at revision ${revisions.revision}, ` +
+          `but the member had already reported revision ${revisionAtLeast}`,
+      ),
     );
   }
   const document: FullDocument = {
@@ -152,9 +161,12 @@ export async function putFull(
     finishedAtMs: clock.wallMs(),
     lineage: lineageOf(archive, epoch),
   };
-  await options.admitFull?.({ name, document }, signal);
+  await options.admitFull?.({ name, document }, signal).catch(discard);
   await reopenArchive(archive, signal);
-  await store.put(fullKey(number, name), encodeDocument(document), { ifAbsent: true, signal });
+  // After any other failure, the document may still arrive.
+  await store
+    .put(fullKey(number, name), encodeDocument(document), { ifAbsent: true, signal })
+    .catch((error: unknown) => (hasCode(error, 'full') ? discard(error) : Promise.reject(error)));
   return { name, document };
 }
 

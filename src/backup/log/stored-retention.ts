@@ -2,8 +2,13 @@ import * as z from 'zod';
 import { command, sentences } from '../../base/message.ts';
 import { NO_THINNING } from '../../protocol/options/thinning.ts';
 import { ArchiveError, isDamage } from '../errors.ts';
-import { decodeDocument, encodeDocument } from '../format/documents.ts';
-import { RETENTION_PREFIX, retentionKey, retentionVersionOf } from '../format/object-keys.ts';
+import { decodeDocument, encodeDocument, readDocument } from '../format/documents.ts';
+import {
+  RETENTION_PREFIX,
+  retentionKey,
+  retentionVersionOf,
+  THINNED_LIST_KEY,
+} from '../format/object-keys.ts';
 import { ArchiveStoreError, readWhole } from '../store/store-port.ts';
 import { damageOf } from '../store/unreadable-parts.ts';
 import { type Archive, reopenArchive } from './archive.ts';
@@ -11,7 +16,8 @@ import type { Full } from './full.ts';
 
 /*
  * What every pruning of a place must keep. Schedulers, copiers and commands change it at the same time, so each change
- * creates the next version, and only one of two writers can.
+ * creates the next version, and only one of two writers can. The earlier versions then get the same content, so that the
+ * loss of the newest brings no shorter retention back.
  */
 
 const FORMAT = 'etcd-mesos retention';
@@ -32,7 +38,7 @@ const retentionSchema = z.strictObject({
   thinning: thinningSchema,
   /** Only release 0.6 raises it. Its copier shortens the rule of a copy whose value is lower than the original's. */
   confirmedAtMs: z.number(),
-  /** What is kept with its log. It is the default of `backup prune`. */
+  /** What is kept with its log. */
   window: z.strictObject({ keepFulls: count.min(1), keepMs: count }).nullable(),
   pins: z.array(pinSchema).readonly(),
   /** The last pins that an operator has removed. A copy gives up no pin that is merely absent. */
@@ -76,16 +82,19 @@ export async function readRetention({ store }: Archive, signal: AbortSignal): Pr
   }
 }
 
-/** A backup is thinned only where this document is stored, so it shows that its absence is a loss (rule E7). */
-export function assertNotLost(
+/** Backups are thinned and listed only where this document is stored, so they show that its absence is a loss (rule E7). */
+export async function assertNotLost(
   { store }: Archive,
   { version }: StoredRetention,
   fulls: readonly Full[],
-): void {
-  if (version > 0 || !fulls.some(({ isThinned }) => isThinned)) return;
+  signal: AbortSignal,
+): Promise<void> {
+  if (version > 0) return;
+  if (!fulls.some(({ isThinned }) => isThinned) && (await store.head(THINNED_LIST_KEY, signal)) === null)
+    return;
   throw new ArchiveError(
     'corrupt',
-    `nothing in ${store.place} is pruned, because it has thinned backups, but its rule and pins are missing`,
+    `nothing in ${store.place} is pruned, because it has thinned or pinned backups, but its rule and pins are missing`,
     { hint: sentences`See what a new rule would delete: ${command('backup prune --keep-thinned RULE')}` },
   );
 }
@@ -93,12 +102,12 @@ export function assertNotLost(
 /** Applies `change` to the newest version, again if another writer was faster. Writes nothing if nothing changes. */
 export async function changeRetention(
   archive: Archive,
-  change: (stored: StoredRetention) => Partial<Retention>,
+  change: (stored: StoredRetention) => Partial<Retention> | Promise<Partial<Retention>>,
   signal: AbortSignal,
 ): Promise<StoredRetention> {
   for (let tries = 1; ; tries += 1) {
     const stored = await readRetention(archive, signal);
-    const next = { ...stored, ...change(stored), version: stored.version + 1 };
+    const next = { ...stored, ...(await change(stored)), version: stored.version + 1 };
     if (encode(next).equals(encode(stored))) return stored;
 
     // The directory may have been emptied, or replaced by a different mount.
@@ -111,18 +120,41 @@ export async function changeRetention(
     }
     if (next.version > VERSIONS_KEPT)
       await archive.store.remove(retentionKey(next.version - VERSIONS_KEPT), signal);
+    await spreadToEarlier(archive, next, signal);
     return next;
   }
 }
 
-/** Writes the same version again where objects may expire by their age. */
+/** Brings the earlier versions up to date, and writes the newest again where objects may expire by their age. */
 export async function renewRetention(
-  { store }: Archive,
+  archive: Archive,
   stored: StoredRetention,
   signal: AbortSignal,
 ): Promise<void> {
+  const { store } = archive;
+  await spreadToEarlier(archive, stored, signal);
   if (stored.version === 0 || !store.capabilities.mayExpire) return;
   await store.put(retentionKey(stored.version), encode(stored), { ifAbsent: false, signal });
+}
+
+async function spreadToEarlier(
+  { store }: Archive,
+  newest: StoredRetention,
+  signal: AbortSignal,
+): Promise<void> {
+  if (newest.version <= 1) return;
+
+  const bytes = encode(newest);
+  try {
+    for (const { key, version } of await Array.fromAsync(store.list(RETENTION_PREFIX, { signal }))) {
+      if (retentionVersionOf(key) === 0 || retentionVersionOf(key) >= newest.version) continue;
+      const found = await readDocument(store, key, signal, version);
+      if (found !== null && !bytes.equals(found)) await store.put(key, bytes, { ifAbsent: false, signal });
+    }
+  } catch (error) {
+    // The newest version holds, and the next renewal tries again.
+    if (signal.aborted || !(error instanceof ArchiveStoreError || isDamage(error))) throw error;
+  }
 }
 
 export const hasPin = (pins: readonly Pin[], { name, full, atMs }: Pin): boolean =>

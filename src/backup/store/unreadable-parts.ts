@@ -6,7 +6,7 @@ import { type ArchiveStore, ArchiveStoreError } from './store-port.ts';
 
 /*
  * One unreadable object or folder hides nothing else, and is never taken for absent (rule E7). Whoever only reads goes
- * round it as round a damaged one, and names it. Whoever continues a log or deletes uses the plain store, and fails.
+ * round it as round a damaged one, and names it. Whoever continues a log or deletes uses the plain store.
  */
 
 const UNREADABLE_HINT = 'Check the owner and the permissions of that part of the archive.';

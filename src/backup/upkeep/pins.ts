@@ -51,8 +51,8 @@ export async function pinBackup(
     (await scanEpochs(archive, signal)).sound.at(-1)?.document.epoch === epoch
   )
     throw refusal(`full backup ${full.name} is deleted if its restore is cancelled`, 'Wait for the restore.');
-  const add = (stored: StoredRetention): Partial<Retention> => {
-    assertNotLost(archive, stored, fulls);
+  const add = async (stored: StoredRetention): Promise<Partial<Retention>> => {
+    await assertNotLost(archive, stored, fulls, signal);
     const taken = stored.pins.findLast((pin) => pin.name === name);
     if (taken !== undefined && isPinOf(taken, full)) return {};
     if (taken !== undefined)
@@ -110,7 +110,7 @@ export async function unpinBackup(archive: Archive, name: string, signal: AbortS
 
 export interface CheckedRetention {
   /** Absent if nothing is stored, or if it cannot be read. */
-  readonly retention?: Pick<Retention, 'thinning' | 'pins'>;
+  readonly retention?: Pick<Retention, 'thinning' | 'window' | 'pins'>;
   readonly problems: readonly { readonly object: string; readonly problem: string }[];
 }
 
@@ -122,8 +122,8 @@ export async function checkRetention(
 ): Promise<CheckedRetention> {
   try {
     const stored = await readRetention(archive, signal);
-    assertNotLost(archive, stored, fulls);
-    const { thinning, pins, version } = stored;
+    await assertNotLost(archive, stored, fulls, signal);
+    const { thinning, window, pins, version } = stored;
     const lost: Pin[] = [];
     for (const pin of pins.filter((one) => !fulls.some((full) => isPinOf(one, full))))
       if ((await archive.store.head(fullKey(pin.epoch, pin.full), signal)) === null) lost.push(pin);
@@ -132,7 +132,7 @@ export async function checkRetention(
       problem: `full backup ${full} of pin ${name} is missing`,
     }));
     problems.push(...(await missingThinned(archive, stored, fulls, signal)));
-    return { ...(version > 0 && { retention: { thinning, pins } }), problems };
+    return { ...(version > 0 && { retention: { thinning, window, pins } }), problems };
   } catch (error) {
     if (!isDamage(error)) throw error;
     return { problems: [{ object: RETENTION_PREFIX, problem: error.message }] };

@@ -11,7 +11,7 @@ import {
 import type { EpochDocument } from '../format/documents.ts';
 import { byRevision, type Full, revisionOf } from '../log/full.ts';
 import { isPinOf, type Pin } from '../log/stored-retention.ts';
-import { branchesOf } from '../restore/ancestry.ts';
+import { type Branch, branchesOf } from '../restore/ancestry.ts';
 
 /** Regardless of the policy, at least one full backup that can restore the latest revision is always kept. */
 export interface RetentionPolicy {
@@ -45,12 +45,15 @@ export interface HeldFull {
   readonly isStored: boolean;
 }
 
+/** The full backup from which an epoch is kept with its log, or `null` if all of the epoch is kept. */
+export type Start = Full | null;
+
 export interface RetentionDecision {
   readonly fulls: ReadonlySet<Full>;
   /** Those of `fulls` that are kept without the log after them. */
   readonly alone: readonly Full[];
-  /** Maps each epoch to the first log revision to keep (0 keeps the entire log). Other logs are deleted. */
-  readonly logs: ReadonlyMap<number, bigint>;
+  /** The epochs whose log is kept. Other logs are deleted. */
+  readonly starts: ReadonlyMap<number, Start>;
   readonly epochs: ReadonlySet<number>;
   /**
    * A full backup that is kept only for rolling back an etcd upgrade, or `null`. The log that follows this backup is
@@ -60,10 +63,11 @@ export interface RetentionDecision {
 }
 
 /**
- * Applies a retention policy. In the latest epoch and the epochs it was restored from, these full backups are kept:
- * - the newest `keepFulls` backups
- * - all backups within the retention period, and the last backup before that period
- * The logs that follow these backups are also kept. Other epochs are kept until their retention period expires.
+ * Applies a retention policy. Each epoch that ran within the period keeps its history, which includes the epochs that it
+ * was restored from, from the last full backup before the period on. The newest keeps at least `keepFulls` backups.
+ *
+ * Only a backup that is there lets anything before it go. So a missing one makes the history begin earlier, never later,
+ * until the next one is old enough (rule D5).
  *
  * Beyond these, some backups are kept alone: those that the thinning or a pin names, and the newest from an older etcd
  * minor version, so that an upgrade can be rolled back.
@@ -77,54 +81,110 @@ export function whatToKeep(
   nowMs: number,
 ): RetentionDecision | null {
   assert(policy.keepFulls >= 1 && policy.keepMs >= 0, 'invalid retention policy');
-  const sinceMs = nowMs - policy.keepMs;
   const newest = epochs.at(-1);
-  if (newest === undefined) return null;
-  const branches = branchesOf(newest, epochs, null);
-  const history = branches
-    .flatMap(({ epoch, limit }) => epoch.fulls.filter(({ full }) => revisionOf(full) <= limit))
-    .flatMap(({ full, isStored }) => (isStored ? [full] : []))
-    .toSorted(byRevision);
-  const { base, document } = newest;
-  const anchor = history.findLastIndex(
-    (full) => full.document.epoch === document.epoch && (base === null || revisionOf(full) >= base),
+  if (newest === undefined || !reachesEnd(newest)) return null;
+
+  const { starts, kept } = keptWithLog(epochs, policy, nowMs);
+
+  // A backup that lacks its data keeps its own place, and another one takes it too.
+  const held = epochs.flatMap(({ fulls }) => fulls.toSorted(byHeldRevision));
+  const history = historyOf(branchesOf(newest, epochs, null));
+  const thinned = [storedOf(held), fullsOf(held)].flatMap((fulls) =>
+    keptByThinning(fulls, takenMs, policy.thinning ?? NO_THINNING, nowMs),
   );
-  if (anchor === -1) return null;
-  // A time in the future is a wrong clock's if an earlier time follows it. Otherwise our own clock may be behind.
-  const lastPast = history.findLastIndex((full) => takenMs(full) <= nowMs);
-  const young = history.findIndex(
-    (full, at) => takenMs(full) > sinceMs && (takenMs(full) <= nowMs || at > lastPast),
-  );
-  const before = (young === -1 ? history.length : young) - 1;
-  const first = Math.max(0, Math.min(anchor, before, history.length - policy.keepFulls));
-  const kept = new Set(history.slice(first));
-  for (const { fulls } of epochs) {
-    for (const { full } of fulls) if (takenMs(full) > sinceMs && !history.includes(full)) kept.add(full);
-  }
-  for (const full of startsOfAbandoned(epochs, sinceMs)) kept.add(full);
-  const logs = logsToKeep(epochs, kept, sinceMs);
-  const held = epochs.flatMap(({ fulls }) =>
-    fulls.toSorted((one, other) => byRevision(one.full, other.full)),
-  );
-  const stored = held.flatMap(({ full, isStored }) => (isStored ? [full] : []));
-  const wayBack = findRollbackBackup(history);
-  const named = new Set([
-    ...keptByThinning(stored, takenMs, policy.thinning ?? NO_THINNING, nowMs),
-    ...held.flatMap(({ full }) => (policy.pins?.some((pin) => isPinOf(pin, full)) ? [full] : [])),
-  ]);
-  const isOnlyWayBack = wayBack !== null && !kept.has(wayBack) && !named.has(wayBack);
-  const alone = [...named, ...(isOnlyWayBack ? [wayBack] : [])].filter((full) => !kept.has(full));
+  const pinned = fullsOf(held).filter((full) => policy.pins?.some((pin) => isPinOf(pin, full)));
+  const waysBack = [storedOf(history), fullsOf(history)].flatMap((fulls) => findRollbackBackup(fulls) ?? []);
+
+  const named = new Set([...thinned, ...pinned]);
+  const alone = [...new Set([...named, ...waysBack])].filter((full) => !kept.has(full));
   // The epochs after such a backup say which of them was running at a given time.
   const oldest = Math.min(...alone.map((full) => full.document.epoch));
   const numbers = epochs.map((epoch) => epoch.document.epoch);
   return {
     fulls: new Set([...kept, ...alone]),
     alone,
-    logs,
-    epochs: new Set(numbers.filter((number) => number >= oldest || logs.has(number))),
-    wayBack: isOnlyWayBack ? wayBack : null,
+    starts,
+    epochs: new Set(numbers.filter((number) => number >= oldest || starts.has(number))),
+    wayBack: waysBack.find((full) => !kept.has(full) && !named.has(full)) ?? null,
   };
 }
+
+function reachesEnd({ fulls, base }: EpochHoldings): boolean {
+  return storedOf(fulls).some((full) => base === null || revisionOf(full) >= base);
+}
+
+function keptWithLog(
+  epochs: readonly EpochHoldings[],
+  { keepFulls, keepMs }: RetentionPolicy,
+  nowMs: number,
+): { readonly starts: ReadonlyMap<number, Start>; readonly kept: ReadonlySet<Full> } {
+  const sinceMs = nowMs - keepMs;
+  const starts = new Map<number, Start>();
+  const kept = new Set<Full>();
+  const keep = (epoch: number, start: Start, fulls: readonly Full[]): void => {
+    const known = starts.get(epoch);
+    if (known === undefined || (known !== null && !isFrom(start, known))) starts.set(epoch, start);
+    for (const full of fulls) if (isFrom(full, start)) kept.add(full);
+  };
+
+  const dated = new Set<Full>();
+  epochs.forEach((epoch, at) => {
+    const next = epochs[at + 1];
+    if (next !== undefined && next.document.createdAtMs <= sinceMs) return;
+
+    const branches = branchesOf(epoch, epochs, null);
+    const history = historyOf(branches);
+    const start = startOf(
+      storedOf(history),
+      { keepFulls: next === undefined ? keepFulls : 1, keepMs },
+      nowMs,
+    );
+    for (const full of fullsOf(history)) dated.add(full);
+    for (const branch of branches) {
+      const number = branch.epoch.document.epoch;
+      if (number < (start?.document.epoch ?? 0)) continue;
+      keep(number, number === start?.document.epoch ? start : null, fullsOf(historyOf([branch])));
+    }
+
+    // A missing epoch may have been restored from any earlier one.
+    const lostParent = start === null ? branches[0]?.epoch.document.parent?.epoch : undefined;
+    const lostNext = next?.document.epoch === epoch.document.epoch + 1 ? undefined : next?.document.epoch;
+    for (const { document, fulls } of epochs)
+      if (document.epoch < (lostNext ?? lostParent ?? 0)) keep(document.epoch, null, fullsOf(fulls));
+  });
+
+  // The clock may have been set back after these were taken.
+  for (const full of epochs.flatMap(({ fulls }) => fullsOf(fulls)))
+    if (takenMs(full) > sinceMs && !dated.has(full)) keep(full.document.epoch, full, [full]);
+
+  return { starts, kept };
+}
+
+/** Returns the last backup before the period that leaves `keepFulls`, or `null` if there is none. */
+function startOf(history: readonly Full[], { keepFulls, keepMs }: RetentionPolicy, nowMs: number): Start {
+  // A time in the future is a wrong clock's if an earlier time follows it. Otherwise our own clock may be behind.
+  const lastPast = history.findLastIndex((full) => takenMs(full) <= nowMs);
+  const young = history.findIndex(
+    (full, at) => takenMs(full) > nowMs - keepMs && (takenMs(full) <= nowMs || at > lastPast),
+  );
+  const before = (young === -1 ? history.length : young) - 1;
+  return history[Math.min(before, history.length - keepFulls)] ?? null;
+}
+
+function isFrom(full: Start, start: Start): boolean {
+  return start === null || (full !== null && byRevision(full, start) >= 0);
+}
+
+function historyOf(branches: readonly Branch<EpochHoldings>[]): readonly HeldFull[] {
+  return branches.flatMap(({ epoch, limit }) =>
+    epoch.fulls.filter(({ full }) => revisionOf(full) <= limit).sort(byHeldRevision),
+  );
+}
+
+const byHeldRevision = (one: HeldFull, other: HeldFull): number => byRevision(one.full, other.full);
+const fullsOf = (held: readonly HeldFull[]): readonly Full[] => held.map(({ full }) => full);
+const storedOf = (held: readonly HeldFull[]): readonly Full[] =>
+  fullsOf(held.filter(({ isStored }) => isStored));
 
 /** Numbers the days, the weeks and the months, in UTC. Weeks begin on Monday, and day 0 was a Thursday. */
 const NUMBER_OF: Readonly<Record<Period, (ms: number) => number>> = {
@@ -153,47 +213,11 @@ export function keptByThinning<T>(
   return [...new Set(firsts)];
 }
 
-/**
- * Takes each epoch that ended within the retention period, and returns its last backup from before that period. A
- * restore ends an epoch and discards the revisions after the target. With these backups, the restore can be undone.
- */
-function startsOfAbandoned(epochs: readonly EpochHoldings[], sinceMs: number): readonly Full[] {
-  return epochs.flatMap(({ fulls }, at) => {
-    const next = epochs[at + 1];
-    if (next === undefined || next.document.createdAtMs <= sinceMs) return [];
-    return fulls.findLast(({ full, isStored }) => isStored && takenMs(full) <= sinceMs)?.full ?? [];
-  });
-}
+export const minorOf = ({ document }: Full): number => readEtcdVersion(document.etcdVersion)?.minor ?? 0;
 
 function findRollbackBackup(history: readonly Full[]): Full | null {
-  const minorOf = ({ document }: Full): number => readEtcdVersion(document.etcdVersion)?.minor ?? 0;
   const newestMinor = Math.max(...history.map(minorOf));
   return history.findLast((full) => minorOf(full) < newestMinor) ?? null;
-}
-
-function logsToKeep(
-  epochs: readonly EpochHoldings[],
-  kept: ReadonlySet<Full>,
-  sinceMs: number,
-): Map<number, bigint> {
-  const logs = new Map<number, bigint>();
-  /** Maps each epoch to the revision from which its log must be kept. */
-  const starts = new Map<number, bigint>();
-  epochs.forEach(({ document, fulls }, at) => {
-    const { epoch, parent } = document;
-    const start = parent === null ? undefined : starts.get(parent.epoch);
-    const isContinued = start !== undefined && start <= BigInt(parent?.forkRevision ?? 0);
-    const own = fulls
-      .filter(({ full, isStored }) => isStored && kept.has(full))
-      .map(({ full }) => revisionOf(full))
-      .toSorted((left, right) => (left < right ? -1 : 1));
-    const lowest = isContinued ? 0n : own[0];
-    if (lowest !== undefined) starts.set(epoch, lowest);
-    const endedMs = epochs[at + 1]?.document.createdAtMs ?? Number.POSITIVE_INFINITY;
-    if (lowest !== undefined) logs.set(epoch, lowest);
-    else if (endedMs > sinceMs) logs.set(epoch, 0n);
-  });
-  return logs;
 }
 
 export const takenMs = ({ document }: Full): number => document.finishedAtMs;

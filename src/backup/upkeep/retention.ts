@@ -1,21 +1,16 @@
 import type { Clock } from '../../base/ports.ts';
-import { isThinning, longerOf, NO_THINNING, type Thinning } from '../../protocol/options/thinning.ts';
-import { ArchiveError, isDamage } from '../errors.ts';
+import { isThinning, type Thinning } from '../../protocol/options/thinning.ts';
 import { readDocument } from '../format/documents.ts';
 import {
   epochKey,
   fullDataKey,
   fullKey,
-  fullOf,
-  fullPartOf,
-  fullsPrefix,
   type LogBounds,
   segmentKey,
-  startOfFull,
   thinnedKey,
 } from '../format/object-keys.ts';
-import { type Archive, type Epoch, listEpochs, loadEpoch } from '../log/archive.ts';
-import { type Full, listFulls, markThinned, revisionOf } from '../log/full.ts';
+import { type Archive, type Epoch, loadEpoch, scanEpochs } from '../log/archive.ts';
+import { type Full, markThinned, revisionOf, scanFulls } from '../log/full.ts';
 import { storedBytesOf } from '../log/full-data.ts';
 import { findLogEnd } from '../log/log-end.ts';
 import { loosePage, packFrom, packsFrom } from '../log/log-listing.ts';
@@ -23,17 +18,18 @@ import { baseOfLog } from '../log/log-runs.ts';
 import { findBounds, SEGMENTS_LOOKED_BACK, segmentOf } from '../log/log-search.ts';
 import { headerOf } from '../log/log-segments.ts';
 import { remembering } from '../log/segment-bytes.ts';
-import { assertNotLost, readRetention } from '../log/stored-retention.ts';
+import { assertNotLost, isPinOf, readRetention } from '../log/stored-retention.ts';
 import { boundedStore } from '../store/bounded-store.ts';
 import { PAGE_KEYS_MAX, removeObjects } from '../store/store-port.ts';
+import { findLeftovers, type Leftover, leftoversToRemove } from './leftovers.ts';
 import {
   type EpochHoldings,
   type HeldFull,
   type RetentionDecision,
-  type RetentionPolicy,
   takenMs,
   whatToKeep,
 } from './retention-policy.ts';
+import { type AskedRetention, retentionInForce } from './stored-rule.ts';
 import { listThinned } from './thinned-list.ts';
 
 /** The objects to delete. The plan is shown to the operator as text or JSON. */
@@ -44,7 +40,7 @@ export interface RemovalPlan {
   readonly logs: readonly RemovedSegments[];
   /** The epochs to delete entirely. */
   readonly epochs: readonly number[];
-  /** The snapshot files left behind by full backups that were never completed. */
+  /** The objects of old full backups that were never completed, or whose `full.json` is lost. */
   readonly leftovers: readonly string[];
   readonly fullsKept: number;
   /** When the oldest backup was taken that is kept with its log. */
@@ -53,17 +49,8 @@ export interface RemovalPlan {
   readonly thinned: readonly RemovedFull[];
   /** The full backup that is kept only to allow rolling back an etcd upgrade, or `null` if none is needed. */
   readonly wayBack: string | null;
-  /**
-   * Why no backup or segment may be deleted at present, or `null` if deletion is allowed. `leftovers` are always
-   * deleted.
-   */
+  /** Why nothing may be deleted at present, or `null` if deletion is allowed. */
   readonly held: string | null;
-  /** The earlier epochs whose log is too damaged to be examined. Their backups and logs are kept. */
-  readonly damagedEpochs: readonly DamagedEpoch[];
-}
-export interface DamagedEpoch {
-  readonly epoch: number;
-  readonly problem: string;
 }
 export interface RemovedFull {
   readonly name: string;
@@ -79,78 +66,94 @@ export interface RemovedSegments {
   readonly last: number;
 }
 
-/** The age at which a snapshot without a `full.json` is treated as a failed backup. */
-const LEFTOVER_AGE_MS = 24 * 60 * 60 * 1000;
+interface AskedPruning extends AskedRetention {
+  /** The rule with which an operator replaces the stored one. */
+  readonly confirmed?: Thinning | undefined;
+  /** Whether the caller stores the rule. Without a stored rule, no backup may be marked as thinned. */
+  readonly storesRule?: boolean;
+  /** Whether an operator gives up the thinned backups that lack their data. */
+  readonly forgetsMissing?: boolean | undefined;
+}
+
 /** How many of the newest segments are always kept. The archiver reads them on startup to find the log's end. */
 const NEWEST_SEGMENTS_KEPT = SEGMENTS_LOOKED_BACK + 1;
 
 /**
- * Determines which objects the retention policy would delete, and obeys the place's own rule and pins too. Deletes
+ * Determines which objects the place's own retention and pins would delete, with the changes that are asked for. Deletes
  * nothing, and reads only part of the log.
- * @param policy.confirmed the rule with which an operator replaces the stored one
- * @param policy.storesRule whether the caller stores the rule. Without a stored rule, no backup may be marked as thinned.
  */
 export async function planRemovals(
   archive: Archive,
-  policy: RetentionPolicy & { readonly confirmed?: Thinning | undefined; readonly storesRule?: boolean },
+  asked: AskedPruning,
   nowMs: number,
   signal: AbortSignal,
 ): Promise<RemovalPlan> {
   const stored = await readRetention(archive, signal);
-  const { pins } = stored;
-  const thinning = policy.confirmed ?? longerOf(stored.thinning, policy.thinning ?? NO_THINNING);
-  const epochs = await listEpochs(archive, signal);
+  const inForce = retentionInForce(asked, stored);
+  const policy = { ...inForce, thinning: asked.confirmed ?? inForce.thinning, pins: stored.pins };
+
+  const epochs = await knownEpochs(archive, signal);
   const holdings: EpochHoldings[] = [];
-  const leftovers: string[] = [];
-  const damagedEpochs: DamagedEpoch[] = [];
+  const found: Leftover[] = [];
   for (const epoch of epochs) {
-    const base = await baseOf(archive, epoch, signal).catch((error: unknown) => {
-      // Every decision depends on the newest epoch's log.
-      if (!isDamage(error) || epoch === epochs.at(-1)) throw error;
-      damagedEpochs.push({ epoch: epoch.document.epoch, problem: error.message });
-      return null;
-    });
-    holdings.push({ document: epoch.document, fulls: await heldFullsOf(archive, epoch, signal), base });
-    const left = await leftoversOf(archive, epoch, nowMs, signal);
-    // A copier may be bringing a pinned backup back.
-    leftovers.push(...left.filter((key) => pins.every(({ full }) => full !== fullPartOf(key))));
+    const base = epoch === epochs.at(-1) ? await baseOf(archive, epoch, signal) : null;
+    const fulls = await scanFulls(archive, epoch, signal);
+    holdings.push({ document: epoch.document, fulls: await heldOf(archive, fulls.sound, signal), base });
+    found.push(...(await findLeftovers(archive, epoch, fulls, signal)));
   }
+
   const all = holdings.flatMap(({ fulls }) => fulls.map(({ full }) => full));
-  if (policy.confirmed === undefined) assertNotLost(archive, stored, all);
+  if (asked.confirmed === undefined) await assertNotLost(archive, stored, all, signal);
   // A command has no second clock, so the newest backup stands in (rule H2). Earlier releases did not, and had no rule.
-  const atMs = isThinning(thinning) ? Math.min(nowMs, Math.max(...all.map(takenMs))) : nowMs;
-  const keeping = whatToKeep(holdings, { ...policy, thinning, pins }, atMs);
+  const atMs = isThinning(policy.thinning) ? Math.min(nowMs, Math.max(...all.map(takenMs))) : nowMs;
+  const keeping = whatToKeep(holdings, policy, atMs);
   if (keeping === null) {
     const held =
       all.length === 0
         ? 'there is no full backup'
         : 'the latest revision of the newest epoch cannot be restored from any full backup';
-    const nothing = { fulls: [], logs: [], epochs: [], thinned: [] };
-    return { ...nothing, leftovers, fullsKept: all.length, wayBack: null, held, damagedEpochs };
+    const nothing = { fulls: [], logs: [], epochs: [], leftovers: [], thinned: [] };
+    return { ...nothing, fullsKept: all.length, wayBack: null, held };
   }
-  const isSound = ({ document }: Epoch | Full): boolean =>
-    damagedEpochs.every(({ epoch }) => epoch !== document.epoch);
-  const sound = epochs.filter(isSound);
-  const removed = all.filter((full) => isSound(full) && !keeping.fulls.has(full));
-  const marks = stored.version > 0 || policy.storesRule === true;
+
+  const isForgotten = ({ full, isStored }: HeldFull): boolean =>
+    asked.forgetsMissing === true &&
+    !isStored &&
+    full.isThinned === true &&
+    !stored.pins.some((pin) => isPinOf(pin, full));
+  const removed = holdings
+    .flatMap(({ fulls }) => fulls)
+    .flatMap((held) => (keeping.fulls.has(held.full) && !isForgotten(held) ? [] : held.full));
+  const leftovers = leftoversToRemove(found, { all, keeping }, policy, atMs);
+  const oldestLeft = Math.min(...found.filter((one) => !leftovers.includes(one)).map(({ epoch }) => epoch));
+  const marks = stored.version > 0 || asked.storesRule === true;
   const withLog = [...keeping.fulls].filter((full) => !full.isThinned && !keeping.alone.includes(full));
   const logs: RemovedSegments[] = [];
-  for (const epoch of sound) {
+  for (const epoch of epochs) {
     const segments = await segmentsToRemove(archive, remembering(epoch), epochs, keeping, signal);
     if (segments !== null) logs.push({ epoch: epoch.document.epoch, ...segments });
   }
   return {
     fulls: removed.toSorted((left, right) => takenMs(left) - takenMs(right)).map(toRemovedFull),
     logs,
-    epochs: sound.map(({ document }) => document.epoch).filter((epoch) => !keeping.epochs.has(epoch)),
-    leftovers,
+    epochs: epochs
+      .map(({ document }) => document.epoch)
+      .filter((epoch) => epoch < oldestLeft && !keeping.epochs.has(epoch)),
+    leftovers: leftovers.flatMap(({ keys }) => keys),
     fullsKept: all.length - removed.length,
     ...(withLog.length > 0 && { logSinceMs: Math.min(...withLog.map(takenMs)) }),
-    thinned: marks ? keeping.alone.filter((full) => isSound(full) && !full.isThinned).map(toRemovedFull) : [],
+    thinned: marks ? keeping.alone.filter((full) => !full.isThinned).map(toRemovedFull) : [],
     wayBack: keeping.wayBack?.name ?? null,
     held: null,
-    damagedEpochs,
   };
+}
+
+/** An earlier epoch that cannot be read is left alone. Every decision depends on the newest. */
+async function knownEpochs(archive: Archive, signal: AbortSignal): Promise<readonly Epoch[]> {
+  const { sound, damaged } = await scanEpochs(archive, signal);
+  const newest = damaged.findLast(({ number }) => number > (sound.at(-1)?.document.epoch ?? 0));
+  if (newest !== undefined) throw newest.error;
+  return sound;
 }
 
 function toRemovedFull(full: Full): RemovedFull {
@@ -167,14 +170,14 @@ function toRemovedFull(full: Full): RemovedFull {
   };
 }
 
-async function heldFullsOf(
+async function heldOf(
   archive: Archive,
-  epoch: Epoch,
+  sound: readonly Full[],
   signal: AbortSignal,
 ): Promise<readonly HeldFull[]> {
   const fulls: HeldFull[] = [];
-  for (const full of await listFulls(archive, epoch, signal)) {
-    const key = fullDataKey(epoch.document.epoch, full.name);
+  for (const full of sound) {
+    const key = fullDataKey(full.document.epoch, full.name);
     const sizeBytes = full.listedBytes ?? (await archive.store.head(key, signal))?.sizeBytes;
     fulls.push({ full, isStored: sizeBytes === storedBytesOf(full.document) });
   }
@@ -186,27 +189,6 @@ async function baseOf(archive: Archive, epoch: Epoch, signal: AbortSignal): Prom
   return header === null ? null : await baseOfLog(archive, epoch, header, position, signal);
 }
 
-export function describeDamagedEpoch({ epoch, problem }: DamagedEpoch): string {
-  return `epoch ${epoch} is kept until its damaged log segments are repaired or deleted: ${problem}`;
-}
-
-async function leftoversOf(
-  archive: Archive,
-  epoch: Epoch,
-  nowMs: number,
-  signal: AbortSignal,
-): Promise<readonly string[]> {
-  const listed = await Array.fromAsync(
-    archive.store.list(fullsPrefix(epoch.document.epoch), { signal }),
-    ({ key }) => key,
-  );
-  const complete = new Set(listed.map(fullOf));
-  return listed.filter((key) => {
-    const name = fullPartOf(key);
-    return name !== null && !complete.has(name) && startOfFull(name) < nowMs - LEFTOVER_AGE_MS;
-  });
-}
-
 /** Returns the segments that precede the first retained revision, or `null` if none can be safely deleted. */
 async function segmentsToRemove(
   archive: Archive,
@@ -216,10 +198,11 @@ async function segmentsToRemove(
   signal: AbortSignal,
 ): Promise<LogBounds | null> {
   const number = epoch.document.epoch;
+  const start = keeping.starts.get(number);
+  if (start === null) return null;
   const bounds = await findBounds(archive, epoch, signal);
-  if (bounds === null) return null;
-  const from = keeping.logs.get(number);
-  if (from === undefined) return bounds;
+  if (bounds === null || start === undefined) return bounds;
+  const from = revisionOf(start);
   const holding = await segmentOf(archive, epoch, bounds, from, signal);
   const header = await headerOf(archive, epoch, holding, signal);
   // Unreadable headers can mislead `segmentOf`. Delete nothing unless the segment it found starts at or before `from`.
@@ -246,13 +229,16 @@ export async function* removalsOf(
   const spared: number[] = [];
   for (const { epoch, name, isThinned } of plan.fulls) {
     const document = await readDocument(archive.store, fullKey(epoch, name), signal);
+    // Only a loss leaves a mark without its `full.json`.
+    if (isThinned) yield [thinnedKey(epoch, name)];
     yield [fullKey(epoch, name)];
     // A pin is stored before its command looks for `full.json`. So one of us sees what the other has done.
     const isPinned = (await readRetention(archive, signal)).pins.some(({ full }) => full === name);
     if (isPinned && document !== null) {
       await archive.store.put(fullKey(epoch, name), document, { ifAbsent: false, signal });
+      if (isThinned) await markThinned(archive, epoch, name, signal);
       spared.push(epoch);
-    } else yield [fullDataKey(epoch, name), ...(isThinned ? [thinnedKey(epoch, name)] : [])];
+    } else yield [fullDataKey(epoch, name)];
   }
   for (const segments of plan.logs) {
     const epoch = await loadEpoch(archive, segments.epoch, signal);
@@ -292,7 +278,7 @@ export async function removePlanned(
   plan: RemovalPlan,
   { onProgress, signal }: { readonly onProgress?: (removed: number) => void; readonly signal: AbortSignal },
 ): Promise<number> {
-  // First, because the rest of a backup that has lost its data is deleted. But a full disk must not stop the pruning.
+  // First, so that a backup that is about to go is not missed. But a full disk must not stop the pruning.
   const isListed = await listThinned(archive, { signal }).then(
     () => true,
     () => false,
@@ -331,18 +317,15 @@ const REQUEST_MS_MAX = 2 * 60_000;
 
 /**
  * Deletes the objects that the policy does not retain. Safe to retry. Rejects with an `ArchiveError` or an
- * `ArchiveStoreError`. A store timeout is reported as `unavailable`. A damaged log of an earlier epoch is reported as
- * `corrupt`, after the other epochs have been pruned.
+ * `ArchiveStoreError`. A store timeout is reported as `unavailable`.
  */
 export async function retain(
   archive: Archive,
-  policy: RetentionPolicy,
+  asked: AskedRetention,
   options: { readonly clock: Clock; readonly confirmedMs?: number; readonly signal: AbortSignal },
 ): Promise<number> {
   const { clock, confirmedMs = Number.POSITIVE_INFINITY, signal } = options;
   const bounded = { ...archive, store: boundedStore(archive.store, clock, REQUEST_MS_MAX) };
-  const plan = await planRemovals(bounded, policy, Math.min(clock.wallMs(), confirmedMs), signal);
-  const removed = await removePlanned(bounded, plan, { signal });
-  if (plan.damagedEpochs.length === 0) return removed;
-  throw new ArchiveError('corrupt', plan.damagedEpochs.map(describeDamagedEpoch).join('; '));
+  const plan = await planRemovals(bounded, asked, Math.min(clock.wallMs(), confirmedMs), signal);
+  return await removePlanned(bounded, plan, { signal });
 }

@@ -79,7 +79,8 @@ export async function listThinned(
   const { document, damage } = await readSideDocument(archive, THINNED_LIST_KEY, listSchema, signal);
   // It may be the only evidence of a loss (rule E7). The survey names it.
   if (damage !== undefined && isUnread(damage)) return;
-  if (!isThinning(thinning)) {
+  // Even an empty list shows that the place has had pins.
+  if (!isThinning(thinning) && stored.pins.length === 0) {
     if (document !== undefined || damage !== undefined) await archive.store.remove(THINNED_LIST_KEY, signal);
     return;
   }

@@ -1,24 +1,22 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { readRetention } from '../../backup/log/stored-retention.ts';
+import { describePeriod } from '../../assessment/retention-status.ts';
+import { changeRetention, type Retention, readRetention } from '../../backup/log/stored-retention.ts';
 import { timeText } from '../../backup/restore/restore-target.ts';
-import {
-  describeDamagedEpoch,
-  planRemovals,
-  type RemovalPlan,
-  removePlanned,
-} from '../../backup/upkeep/retention.ts';
+import { planRemovals, type RemovalPlan, removePlanned } from '../../backup/upkeep/retention.ts';
 import { longestOf, type RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
-import { replaceRule } from '../../backup/upkeep/stored-rule.ts';
+import { type RetentionInForce, retentionInForce } from '../../backup/upkeep/stored-rule.ts';
 import { listThinned } from '../../backup/upkeep/thinned-list.ts';
 import { formatDuration, HOUR_MS, parseDurationMs } from '../../base/duration.ts';
 import { hasCode } from '../../base/errors.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { ConfiguredRetention } from '../../install/setup/command-defaults.ts';
+import { DEFAULT_KEEP } from '../../protocol/options/archive-options.ts';
 import {
   formatThinning,
   isLonger,
   isThinning,
   longerOf,
+  NO_THINNING,
   parseThinning,
   type Thinning,
   thinningKind,
@@ -39,9 +37,7 @@ interface PruneFlags extends ArchiveFlags {
   readonly yes?: boolean;
 }
 
-const DEFAULT_FULLS = 7;
-const DEFAULT_DAYS = 30;
-const USUAL: RetentionPolicy = { keepFulls: DEFAULT_FULLS, keepMs: DEFAULT_DAYS * 24 * HOUR_MS };
+const USUAL: RetentionPolicy = { keepFulls: DEFAULT_KEEP.fulls, keepMs: DEFAULT_KEEP.ms };
 const FEW_OBJECTS = 1000;
 const never = new AbortController().signal;
 
@@ -51,12 +47,12 @@ export function registerPrune(command: Command): void {
     .description('Show which old backups can be deleted, or delete them')
     .option(
       '--keep-fulls <count>',
-      `Minimum number of recent full backups to keep (default: ${DEFAULT_FULLS})`,
+      'Minimum number of recent full backups to keep (default: as the archive keeps)',
       integerParser(1, 10_000),
     )
     .option(
       '--keep <duration>',
-      `How far back in time restores must remain possible (default: ${DEFAULT_DAYS}d)`,
+      'How far back in time restores must remain possible (default: as the archive keeps)',
       parseKeep,
     )
     .option(
@@ -84,23 +80,31 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
   const atMs = createSystemClock().wallMs();
   const confirmed = (keepThinned && parseThinning(keepThinned)) || undefined;
   const configured = await configuredFor(flags, keep !== undefined);
-  // Earlier releases kept the usual period wherever no rule was stored, and their users may rely on that.
-  const replacesUsual = configured.isComplete || (stored.window !== null && isThinning(stored.thinning));
-  const defaults = longestOf([configured, stored.window ?? configured, ...(replacesUsual ? [] : [USUAL])]);
+  const defaults = defaultsOf(configured, stored);
   const window = { keepFulls: keepFulls ?? defaults.keepFulls, keepMs: keep ?? defaults.keepMs };
-  const thinning = longerOf(stored.thinning, configured.thinning);
+  const { thinning } = defaults;
   const storesRule = confirmed !== undefined || isLonger(thinning, stored.thinning);
-  const plan = await planRemovals(archive, { ...window, thinning, confirmed, storesRule }, atMs, never);
-  const rule = confirmed === undefined ? { ...defaults, thinning } : { ...window, thinning: confirmed };
+  const asked = { ...window, thinning, confirmed, storesRule, forgetsMissing: flags.forgetMissing };
+  const plan = await planRemovals(archive, asked, atMs, never);
+
+  // A typed period is stored only together with a typed rule. One that nobody has named is never stored.
+  const period =
+    confirmed === undefined ? { keepFulls: defaults.keepFulls, keepMs: defaults.keepMs } : window;
+  const isNamed = !defaults.isPeriodUnknown || (confirmed !== undefined && keep !== undefined);
+  const rule = { thinning: confirmed ?? thinning, window: isNamed ? period : null };
+
   const isJson = flags.json === true;
   if (!isJson) {
-    for (const damaged of plan.damagedEpochs) process.stdout.write(`${describeDamagedEpoch(damaged)}\n`);
     if (confirmed !== undefined)
-      process.stdout.write(renderChange(stored.thinning, confirmed, configured.thinning, yes));
+      process.stdout.write(renderChange(stored.thinning, confirmed, thinningOf(configured), yes));
     else if (isThinning(thinning))
       process.stdout.write(`older backups are thinned: ${formatThinning(thinning)}\n`);
     if (storesRule && stored.window !== null)
-      process.stdout.write(renderPeriodChange(stored.window, rule, yes));
+      process.stdout.write(renderPeriodChange(stored.window, period, yes));
+    if (defaults.isPeriodUnknown && keep === undefined)
+      process.stdout.write(
+        'the archive has no stored period, so the longest is kept; --keep names another\n',
+      );
     if (stored.pins.length > 0)
       process.stdout.write(`${countOf(stored.pins.length, 'pin')} will be obeyed\n`);
     if (flags.forgetMissing)
@@ -114,7 +118,7 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
   let removedObjects = 0;
   if (yes) {
     const store = async (): Promise<void> => {
-      if (storesRule) await replaceRule(archive, rule, never);
+      if (storesRule) await changeRetention(archive, () => rule, never);
     };
     // A full disk takes the rule only once there is room.
     const isStored = await store().then(
@@ -142,6 +146,21 @@ async function configuredFor(flags: PruneFlags, isPeriodTyped: boolean): Promise
   }
 }
 
+/** Returns the longest retention that the place or any of the options names. */
+function defaultsOf({ policies, isComplete }: ConfiguredRetention, stored: Retention): RetentionInForce {
+  const all = [{}, ...policies].map((asked) => retentionInForce(asked, stored));
+  const known = all.filter(({ isPeriodUnknown }) => !isPeriodUnknown);
+  // The stored period may be that of the original, while this place is a copy that is meant to keep the usual one.
+  const replacesUsual = isComplete || (stored.window !== null && isThinning(stored.thinning));
+  const { keepMs } = longestOf(known.length > 0 ? known : all);
+  const longest = longestOf([...all.map((one) => ({ ...one, keepMs })), ...(replacesUsual ? [] : [USUAL])]);
+  return { ...longest, isPeriodUnknown: known.length === 0 };
+}
+
+function thinningOf({ policies }: ConfiguredRetention): Thinning {
+  return policies.map(({ thinning = NO_THINNING }) => thinning).reduce(longerOf);
+}
+
 function renderChange(
   stored: Thinning,
   confirmed: Thinning,
@@ -164,10 +183,8 @@ function renderChange(
 /** A new rule is stored together with the period, which later prunings obey. */
 function renderPeriodChange(stored: RetentionPolicy, next: RetentionPolicy, isConfirmed: boolean): string {
   if (stored.keepMs === next.keepMs && stored.keepFulls === next.keepFulls) return '';
-  const describe = ({ keepMs, keepFulls }: RetentionPolicy): string =>
-    `${formatDuration(keepMs)} and ${countOf(keepFulls, 'full backup')}`;
   const verb = isConfirmed ? 'changes' : 'would change, with --yes,';
-  return `the stored period ${verb} from ${describe(stored)} to ${describe(next)}\n`;
+  return `the stored period ${verb} from ${describePeriod(stored)} to ${describePeriod(next)}\n`;
 }
 
 /** An earlier pruning may have kept less than this one would. */

@@ -1,4 +1,5 @@
 import { againstWhat } from '../../assessment/evidence.ts';
+import { describePeriod } from '../../assessment/retention-status.ts';
 import {
   describeEndPin,
   describeUncheckedGap,
@@ -29,8 +30,9 @@ export function renderSurvey(
 ): string {
   const survey = printableAll(found);
   const head = `archive ${paint(survey.archiveId, 'bold')} of ${survey.owner} in ${survey.place}`;
-  const { thinning, pins = [] } = survey.retention ?? {};
+  const { thinning, window, pins = [] } = survey.retention ?? {};
   const kept = [
+    ...(window ? [`retention: ${describePeriod(window)}`] : []),
     ...(thinning && isThinning(thinning) ? [`older backups are thinned: ${formatThinning(thinning)}`] : []),
     ...pins.map(
       ({ name, full, epoch }) => `pin ${paint(name, 'bold')}: full backup ${full} of epoch ${epoch}`,

@@ -6,8 +6,8 @@ import type { Archive } from '../../backup/log/archive.ts';
 import type { WorkDirectory } from '../../backup/restore/work-directory.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import type { Rest } from '../../backup/upkeep/pace.ts';
-import type { RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
 import type { ArchiveVerification } from '../../backup/upkeep/scheduled-verification.ts';
+import type { AskedRetention } from '../../backup/upkeep/stored-rule.ts';
 import type { Schedule } from '../../protocol/options/schedule.ts';
 
 /** The way to the archive, or to its copy. */
@@ -30,8 +30,8 @@ export interface PlaceAccess {
   readonly limits: Partial<ArchiverLimits>;
   /** Removes the backups that are old at `confirmedMs`. If `null`, all backups are kept. */
   readonly retain: ((archive: Archive, confirmedMs: number, signal: AbortSignal) => Promise<void>) | null;
-  /** What `retain` keeps. It is stored in the place, for whoever else prunes it. */
-  readonly policy?: RetentionPolicy;
+  /** What the options say to keep. It is stored in the place, for every later pruning. */
+  readonly policy?: AskedRetention;
   /** Verifies a new full backup. */
   readonly testRestore: ArchiverOptions['testRestore'];
   /** Lends a work directory with room for one file of this size, or rejects if the disk lacks it. */

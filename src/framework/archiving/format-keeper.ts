@@ -11,12 +11,12 @@ import {
 import { findBounds } from '../../backup/log/log-search.ts';
 import { paced } from '../../backup/upkeep/pace.ts';
 import { Packer } from '../../backup/upkeep/packer.ts';
-import { lengthenRule } from '../../backup/upkeep/stored-rule.ts';
+import { storeRule } from '../../backup/upkeep/stored-rule.ts';
 import { listThinned } from '../../backup/upkeep/thinned-list.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { HOUR_MS } from '../../base/duration.ts';
 import { describeError } from '../../base/errors.ts';
-import { isInUse, type PublishedStorage } from '../../protocol/api/archive-view.ts';
+import { isInUse, type PublishedRetention, type PublishedStorage } from '../../protocol/api/archive-view.ts';
 import { formatThinning, NO_THINNING } from '../../protocol/options/thinning.ts';
 import { formatsFor } from './format-choice.ts';
 import type { KeptPlace } from './shared.ts';
@@ -41,6 +41,7 @@ export class FormatKeeper {
   #notBeforeMs = 0;
   #failures = 0;
   #reportedRule: string | undefined;
+  #retention: PublishedRetention | undefined;
 
   constructor(kept: KeptPlace) {
     this.#kept = kept;
@@ -56,6 +57,11 @@ export class FormatKeeper {
       this.#openedAfter = undefined;
     const hasGrown = due !== null && nowMs >= due.atMs && BigInt(view.archivedRevision) >= due.revision;
     if (hasGrown || view.lastFull.name !== this.#openedAfter) void this.#work(view.lastFull.name);
+  }
+
+  /** What the place keeps, or `undefined` while that is not read, or cannot be. */
+  get retention(): PublishedRetention | undefined {
+    return this.#retention;
   }
 
   /** Returns nothing for a directory in which all is as it was asked for. */
@@ -120,7 +126,8 @@ export class FormatKeeper {
     if (policy === undefined) return;
     try {
       const asked = formatThinning(policy.thinning ?? NO_THINNING);
-      const rule = formatThinning(await lengthenRule(archive, policy, signal));
+      this.#retention = await storeRule(archive, policy, signal);
+      const rule = formatThinning(this.#retention.thinning);
       if (rule !== asked && rule !== this.#reportedRule)
         report(`${location} keeps its own rule ${rule}`, 'only `backup prune --keep-thinned` shortens it');
       this.#reportedRule = rule;
@@ -128,6 +135,7 @@ export class FormatKeeper {
     } catch (error) {
       // The survey reports it, and packing must go on.
       if (!isDamage(error)) throw error;
+      this.#retention = undefined;
     }
   }
 

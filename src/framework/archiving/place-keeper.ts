@@ -132,11 +132,13 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
   }
 
   /** What the chores add to the role's view. A takeover overrides its state. */
-  published(): Pick<PublishedCopy, 'storage' | 'lastSurvey'> & Partial<Halt> {
+  published(): Pick<PublishedCopy, 'storage' | 'retention' | 'lastSurvey'> & Partial<Halt> {
     const { takeover: problem } = this.life;
+    const { retention } = this.#format;
     return {
       ...(problem !== null && refusedBecause(problem)),
       ...this.#format.published(),
+      ...(retention && { retention }),
       lastSurvey: this.watch.published(),
     };
   }

@@ -23,7 +23,6 @@ const SHOWN = [
   'autoReseedMaxLossMs',
   'archiveFullSchedule',
   'archiveVerifySchedule',
-  'archiveKeepMs',
 ] as const;
 
 /** The state's place in the ZooKeeper of these masters, or `null` if they name none. */

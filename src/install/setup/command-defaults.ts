@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import path from 'node:path';
-import { longestOf, type RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
+import type { AskedRetention } from '../../backup/upkeep/stored-rule.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { withTls } from '../../base/http-address.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -159,25 +159,16 @@ export async function ownPlacesAt(
 const isSame = (one: unknown, other: unknown): boolean =>
   String(one).replace(/\/+$/, '') === String(other).replace(/\/+$/, '');
 
-/** An option that is not set here may be set elsewhere, so its default does not count. */
-function policyIn(given: Partial<GivenOptions>, place: PlacePrefix): RetentionPolicy {
-  const options = {
-    archiveKeepFulls: given.archiveKeepFulls ?? 1,
-    archiveKeepMs: given.archiveKeepMs ?? 0,
-    archiveCopyKeepMs: given.archiveCopyKeepMs ?? null,
-    archiveKeepThinned: given.archiveKeepThinned ?? null,
-  };
-  return policyOf(options, place);
-}
-
 /** What a scheduler's options say to keep at a location. */
-export interface ConfiguredRetention extends Required<RetentionPolicy> {
+export interface ConfiguredRetention {
+  /** One for each source of options, and each of the cluster's places that the location may be. */
+  readonly policies: readonly AskedRetention[];
   /** Whether a directory names the location, so that no option of its scheduler is unknown. */
   readonly isComplete: boolean;
 }
 
 /**
- * Returns the longest retention that `config` or the environment sets. Rejects if `config` cannot be read (rule E7).
+ * Returns the retention that `config` or the environment sets. Rejects if `config` cannot be read (rule E7).
  * @param config a cluster's directory, or a scheduler's options file
  */
 export async function configuredRetention(
@@ -202,8 +193,8 @@ export async function configuredRetention(
   }
   // Another name may lead to either of the cluster's own locations, through a second mount.
   const places = own.length > 0 ? own : OWN_PLACES;
-  const policies = sources.flatMap((given) => places.map((place) => policyIn(given, place)));
-  return { ...longestOf(policies), isComplete: own.length > 0 };
+  const policies = sources.flatMap((given) => places.map((place) => policyOf(given, place)));
+  return { policies, isComplete: own.length > 0 };
 }
 
 const NAMING: readonly OptionKey[] = ['frameworkName', 'masterUrls', 'zkState', 'stateDir', ...OWN_PLACES];

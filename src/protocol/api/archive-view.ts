@@ -32,6 +32,16 @@ const storageSchema = z.object({
 });
 export type PublishedStorage = z.infer<typeof storageSchema>;
 
+/** What a place keeps. Absent until it has been read. */
+const retentionSchema = z.object({
+  keepMs: z.number(),
+  keepFulls: z.number().int(),
+  thinning: z.object({ daily: z.number(), weekly: z.number(), monthly: z.number() }),
+  /** Neither the place nor an option names a period, so `keepMs` is the longest that can be set. */
+  isPeriodUnknown: z.boolean(),
+});
+export type PublishedRetention = z.infer<typeof retentionSchema>;
+
 const verificationSchema = z
   .object({
     atMs: wallMs,
@@ -70,6 +80,7 @@ export const COPY_STATES = ['waiting', 'starting', 'following', 'away', 'refused
 const copyViewSchema = z.object({
   place: z.string(),
   storage: storageSchema.optional(),
+  retention: retentionSchema.optional(),
   state: z.enum(COPY_STATES),
   problem: z.string().nullable(),
   problemParts: partsSchema,
@@ -99,6 +110,7 @@ export const archiveViewSchema = z.object({
   /** Present if the archive has format 1. */
   saving: formatSavingSchema.optional(),
   storage: storageSchema.optional(),
+  retention: retentionSchema.optional(),
   state: z.enum(ARCHIVE_STATES),
   /** A human-readable description of the current problem, or `null` if there is none. */
   problem: z.string().nullable(),

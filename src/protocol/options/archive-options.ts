@@ -60,6 +60,9 @@ const scheduleKind: OptionKind<string> = {
   format: (value) => value,
 };
 
+/** What a new archive keeps. The options have no defaults, because an absent one keeps what is stored (rule D2). */
+export const DEFAULT_KEEP = { fulls: 7, ms: 30 * DAY_MS } as const;
+
 export const ARCHIVE_OPTIONS = {
   archive: option({
     name: 'archive',
@@ -173,14 +176,14 @@ export const ARCHIVE_OPTIONS = {
     name: 'archive-keep-fulls',
     group: 'backups',
     kind: integerKind(1, 10_000),
-    initial: 7,
+    whenAbsent: `the number that the archive has, or ${DEFAULT_KEEP.fulls} for a new one`,
     about: 'Minimum number of full backups to keep, along with the revision log that follows them.',
   }),
   archiveKeepMs: option({
     name: 'archive-keep',
     group: 'backups',
     kind: durationKind(HOUR_MS),
-    initial: 30 * DAY_MS,
+    whenAbsent: `the period that the archive has, or ${DEFAULT_KEEP.ms / DAY_MS} days for a new one`,
     about:
       'How far back you can restore. Older backups are deleted, ' +
       'but at least --archive-keep-fulls full backups are kept.',
@@ -208,7 +211,7 @@ export const ARCHIVE_OPTIONS = {
     name: 'archive-copy-keep',
     group: 'copy',
     kind: durationKind(HOUR_MS),
-    whenAbsent: 'as far as from the archive',
+    whenAbsent: 'the period that it has, and at least that of the archive',
     about: 'How far back you can restore from the second backup location.',
   }),
 } as const;

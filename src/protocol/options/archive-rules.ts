@@ -1,13 +1,18 @@
 import { type Message, optionName, sentences } from '../../base/message.ts';
 import { PLACE_OPTIONS, type PlacePrefix, prefixed } from '../stores/place-options.ts';
 import { STORE_KINDS, schemeOf } from '../stores/store-kinds.ts';
-import { ARCHIVE_OPTIONS, type ArchiveOptionKey } from './archive-options.ts';
+import { ARCHIVE_OPTIONS, type ArchiveOptionKey, DEFAULT_KEEP } from './archive-options.ts';
 import type { Rule } from './option-reading.ts';
 import type { GivenOptions } from './options.ts';
 
 type GivenPlaces = Partial<GivenOptions> & Pick<GivenOptions, PlacePrefix>;
 
 const KEYS = Object.keys(ARCHIVE_OPTIONS) as readonly ArchiveOptionKey[];
+/** The defaults that only a new archive gets. */
+const USUAL: Partial<Record<ArchiveOptionKey, number>> = {
+  archiveKeepFulls: DEFAULT_KEEP.fulls,
+  archiveKeepMs: DEFAULT_KEEP.ms,
+};
 const COPY_HINT = sentences`Correct ${optionName('--archive-copy')}, or remove this option.`;
 
 /** An option without an effect is refused, because its operator does not get the backups that they expect. */
@@ -83,6 +88,6 @@ function unused(given: GivenPlaces, key: ArchiveOptionKey, why: Message, hint: M
     row?.scheme != null &&
     row.scheme === schemeOf(given.initialSnapshot ?? null) &&
     !key.startsWith('archiveCopy');
-  const isAsked = given[key] !== initial && given[key] !== row?.usual && !isForSnapshot;
+  const isAsked = given[key] !== initial && given[key] !== (row?.usual ?? USUAL[key]) && !isForSnapshot;
   return [isAsked, `--${name}`, sentences`${optionName(`--${name}`)} is set, but ${why}`, hint];
 }

@@ -5,7 +5,7 @@ import { sealedStore } from '../../backup/store/sealed-store.ts';
 import type { ArchiveKey } from '../../backup/store/sealing.ts';
 import { createTurns, serialStore } from '../../backup/store/serial-store.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
-import type { RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
+import type { AskedRetention } from '../../backup/upkeep/stored-rule.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { PlaceAccess } from '../../framework/archiving/archive-access.ts';
@@ -47,15 +47,19 @@ export function placeOf(
 
 /** What the options say to keep in the archive or in its copy. */
 export function policyOf(
-  options: Pick<
-    SchedulerOptions,
-    'archiveKeepFulls' | 'archiveKeepMs' | 'archiveCopyKeepMs' | 'archiveKeepThinned'
+  options: Partial<
+    Pick<SchedulerOptions, 'archiveKeepFulls' | 'archiveKeepMs' | 'archiveCopyKeepMs' | 'archiveKeepThinned'>
   >,
   of: PlacePrefix,
-): Required<RetentionPolicy> {
+): AskedRetention {
+  const archiveMs = options.archiveKeepMs ?? undefined;
+  const period =
+    of === 'archive'
+      ? { keepMs: archiveMs }
+      : { keepMs: options.archiveCopyKeepMs ?? undefined, keepMsMin: archiveMs };
   return {
-    keepFulls: options.archiveKeepFulls,
-    keepMs: (of === 'archiveCopy' ? options.archiveCopyKeepMs : null) ?? options.archiveKeepMs,
+    ...period,
+    keepFulls: options.archiveKeepFulls ?? undefined,
     thinning: parseThinning(options.archiveKeepThinned ?? '') ?? NO_THINNING,
   };
 }

@@ -8,7 +8,7 @@ import { sealedStore } from '../../../src/backup/store/sealed-store.ts';
 import { archiveKeyOf } from '../../../src/backup/store/sealing.ts';
 import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
 import { retain } from '../../../src/backup/upkeep/retention.ts';
-import { lengthenRule } from '../../../src/backup/upkeep/stored-rule.ts';
+import { storeRule } from '../../../src/backup/upkeep/stored-rule.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
 import { FINAL_FULL_REASON } from '../../../src/protocol/released-sentences.ts';
 import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
@@ -143,7 +143,7 @@ test('a damaged backup of the original fails every run, and is copied once it is
 test('a copy that was pruned by a period that it does not store is not damaged, and stays pruned', async () => {
   const history = await SampleHistory.begin(createMemoryArchiveStore());
   const store = createMemoryArchiveStore();
-  await lengthenRule(history.archive, { keepFulls: 100, keepMs: 0 }, never);
+  await storeRule(history.archive, { keepFulls: 100, keepMs: 0 }, never);
   // Each run begins a segment, and a pruning spares the newest ones.
   for (let run = 0; run < 20; run += 1) {
     await history.write(2);
@@ -157,7 +157,7 @@ test('a copy that was pruned by a period that it does not store is not damaged, 
 
 test('a damaged retention of the copy is not blamed on the original', async () => {
   const { from } = await lived();
-  await lengthenRule(from, { keepFulls: 10, keepMs: 0 }, never);
+  await storeRule(from, { keepFulls: 10, keepMs: 0 }, never);
   const store = createMemoryArchiveStore();
   await copy(from, store);
   const key = [...store.objects.keys()].find((name) => name.startsWith('retention/')) ?? expect.unreachable();
@@ -174,7 +174,7 @@ test('a thinned archive is copied whole', async () => {
   const { archive: from } = await yearArchive(store, clock.wallMs());
   const fresh = createMemoryArchiveStore();
   const policy = { keepFulls: 2, keepMs: 0, thinning: { daily: 0, weekly: 0, monthly: 12 } };
-  await lengthenRule(from, policy, never);
+  await storeRule(from, policy, never);
   await retain(from, policy, { clock, signal: never });
 
   expect(await copy(from, fresh)).toMatchObject({ ...INTACT, fullsPruned: 0 });

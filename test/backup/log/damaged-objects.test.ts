@@ -102,15 +102,12 @@ describe('a full backup with a damaged full.json', () => {
     );
   });
 
-  test('prevents every removal', async () => {
+  test('is kept for as long as a sound one would be', async () => {
     flip(fullKey(1, nameOf(0)));
-    const policy = { keepFulls: 1, keepMs: 0 };
-    await expect(planRemovals(archive, policy, 1e12, never)).rejects.toMatchObject({
-      message: errorFor(nameOf(0)),
-      hint: expect.stringContaining(
-        `${fullKey(1, nameOf(0))} from a copy of the archive, or delete its directory`,
-      ),
-    });
+    const leftovers = async (keepFulls: number): Promise<readonly string[]> =>
+      (await planRemovals(archive, { keepFulls, keepMs: 0 }, 1e15, never)).leftovers;
+    expect(await leftovers(2)).toEqual([]);
+    expect(await leftovers(1)).toContain(fullKey(1, nameOf(0)));
   });
 });
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { fullDataKey, fullName, segmentKey } from '../../../src/backup/format/object-keys.ts';
+import { fullDataKey, fullKey, fullName, segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { beginEpoch, createArchive } from '../../../src/backup/log/archive.ts';
-import { listFulls, revisionOf } from '../../../src/backup/log/full.ts';
+import { listFulls, markThinned, revisionOf } from '../../../src/backup/log/full.ts';
 import { findBounds } from '../../../src/backup/log/log-search.ts';
 import { findAncestry } from '../../../src/backup/restore/ancestry.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
@@ -14,6 +14,7 @@ import {
   retain,
 } from '../../../src/backup/upkeep/retention.ts';
 import { type RetentionPolicy, whatToKeep } from '../../../src/backup/upkeep/retention-policy.ts';
+import { storeRule } from '../../../src/backup/upkeep/stored-rule.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
@@ -187,13 +188,13 @@ describe('the backup for rolling back an etcd upgrade', () => {
 describe('an unusable full backup', () => {
   const policy = { keepFulls: 2, keepMs: 0 };
 
-  test('is not counted if its data is missing or truncated', async () => {
+  test('is kept, but not counted, if its data is missing or truncated', async () => {
     const { store, archive, fulls } = await sixtyDays();
     store.objects.delete(fullDataKey(1, fulls[59] ?? ''));
     store.objects.set(fullDataKey(1, fulls[58] ?? ''), Buffer.alloc(39));
     const { fulls: gone } = await planRemovals(archive, policy, 60 * DAY_MS, never);
     const names = gone.map(({ name }) => fulls.indexOf(name));
-    expect(names).toEqual([...Array.from({ length: 56 }, (_, day) => day), 58, 59]);
+    expect(names).toEqual(Array.from({ length: 56 }, (_, day) => day));
   });
 
   test('blocks pruning if no other backup can restore the latest revision', async () => {
@@ -210,15 +211,31 @@ describe('an unusable full backup', () => {
     expect((await planRemovals(archive, policy, 60 * DAY_MS, never)).fulls).toHaveLength(59);
   });
 
-  test('is removed a day after it started if it never completed', async () => {
+  test('stays for the retention period if it never completed, because its full.json may only be away', async () => {
     const { store, archive } = await sixtyDays();
     const leftover = (day: number): string => fullDataKey(1, fullName(day * DAY_MS, 2));
-    for (const day of [10, 58.9, 59.5]) await store.put(leftover(day), Buffer.alloc(7), put);
-    const plan = await planRemovals(archive, { keepFulls: 100, keepMs: 0 }, 60 * DAY_MS, never);
-    expect((await Array.fromAsync(removalsOf(archive, plan, never))).flat()).toEqual([
-      leftover(10),
-      leftover(58.9),
-    ]);
+    for (const day of [10, 48.5, 49.5, 59.5]) await store.put(leftover(day), Buffer.alloc(7), put);
+    const plan = await planRemovals(archive, { keepFulls: 1, keepMs: 10.5 * DAY_MS }, 60 * DAY_MS, never);
+    expect(plan.leftovers).toEqual([leftover(10), leftover(48.5)]);
+  });
+
+  test('stops no pruning if its full.json is damaged, and goes when its time is over', async () => {
+    const { store, archive, fulls } = await sixtyDays();
+    const [old = '', young = ''] = [fulls[10], fulls[59]];
+    for (const name of [old, young]) store.objects.set(fullKey(1, name), Buffer.from('{'));
+    const plan = await planRemovals(archive, policy, 60 * DAY_MS, never);
+    expect(plan.fulls).toHaveLength(56);
+    expect(plan.leftovers).toEqual([fullDataKey(1, old), fullKey(1, old)]);
+  });
+
+  test.for([fullDataKey, fullKey])('stays if it is the one for rolling etcd back', async (keyOf) => {
+    const { store, archive, fulls } = await sixtyDays({ upgradeOnDay: 30 });
+    const name = fulls[29] ?? '';
+    await storeRule(archive, policy, never);
+    await markThinned(archive, 1, name, never);
+    store.objects.delete(keyOf(1, name));
+    const plan = await planRemovals(archive, policy, 60 * DAY_MS, never);
+    expect((await Array.fromAsync(removalsOf(archive, plan, never))).flat().join()).not.toContain(name);
   });
 });
 
@@ -231,27 +248,15 @@ describe('a log whose last segments are all unreadable', () => {
     const { last } = (await findBounds(place.archive, place.epoch, never)) ?? expect.fail('there is no log');
     const segments = Array.from({ length: 20 }, (_, back) => segmentKey(1, last - back));
     for (const key of segments) place.store.objects.set(key, Buffer.alloc(100, 7));
-    return { ...place, segments };
+    return place;
   }
 
-  test('keeps its epoch and is reported, while the other epochs are pruned', async () => {
-    const { store, archive, segments } = await damaged();
+  test('goes with its epoch when that has expired', async () => {
+    const { store, archive } = await damaged();
     const before = [...store.objects.keys()];
     const parent = { epoch: 1, forkRevision: '600', logEnd: null };
     const epoch = await beginEpoch(archive, { epoch: 2, clusterId: 'c2', parent, atMs: 60 * DAY_MS }, never);
-    const [old, newest] = [await putFull(archive, epoch, 600n, 61), await putFull(archive, epoch, 601n, 62)];
-    expect(await planRemovals(archive, policy, 99 * DAY_MS, never)).toMatchObject({
-      fulls: [{ name: old }],
-      logs: [],
-      epochs: [],
-      fullsKept: 61,
-      damagedEpochs: [{ epoch: 1, problem: expect.stringContaining('none of the last 16 segments') }],
-    });
-    await expect(retain(archive, policy, options)).rejects.toThrow('epoch 1 is kept');
-    expect((await listFulls(archive, epoch, never)).map(({ name }) => name)).toEqual([newest]);
-    expect(before.filter((key) => !store.objects.has(key))).toEqual([]);
-
-    for (const key of segments) store.objects.delete(key);
+    await putFull(archive, epoch, 601n, 62);
     await retain(archive, policy, options);
     expect(before.filter((key) => store.objects.has(key))).toEqual(['archive.json']);
   });

@@ -20,8 +20,7 @@ import { type ArchiveStore, ArchiveStoreError } from '../../../src/backup/store/
 import { testOldBackups } from '../../../src/backup/upkeep/old-tests.ts';
 import { pinBackup, unpinBackup, writesAfter } from '../../../src/backup/upkeep/pins.ts';
 import { planRemovals, removePlanned } from '../../../src/backup/upkeep/retention.ts';
-import type { RetentionPolicy } from '../../../src/backup/upkeep/retention-policy.ts';
-import { lengthenRule, replaceRule } from '../../../src/backup/upkeep/stored-rule.ts';
+import { storeRule } from '../../../src/backup/upkeep/stored-rule.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { listThinned } from '../../../src/backup/upkeep/thinned-list.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
@@ -63,13 +62,17 @@ async function year() {
   return { objects: store.objects, archive: { ...built.archive, store: store as ArchiveStore } };
 }
 
-async function prune(archive: Archive, policy: RetentionPolicy = WINDOW, nowMs = NOW_MS): Promise<number> {
+async function prune(
+  archive: Archive,
+  policy: Parameters<typeof planRemovals>[1] = WINDOW,
+  nowMs = NOW_MS,
+): Promise<number> {
   return await removePlanned(archive, await planRemovals(archive, policy, nowMs, never), { signal: never });
 }
 
 async function thinned() {
   const place = await year();
-  await lengthenRule(place.archive, RULE, never);
+  await storeRule(place.archive, RULE, never);
   await prune(place.archive);
   return place;
 }
@@ -113,7 +116,7 @@ describe('a year with three epochs', () => {
     'is thinned, and every backup that is kept restores from %s',
     async (which) => {
       let { archive } = await year();
-      await lengthenRule(archive, RULE, never);
+      await storeRule(archive, RULE, never);
       if (which.includes('by itself')) archive = await copy(archive);
       await prune(archive);
       if (which.includes('of the thinned')) archive = await copy(archive);
@@ -156,7 +159,7 @@ describe('a year with three epochs', () => {
   test('is the same if it is pruned after each backup', async () => {
     const { archive } = await yearArchive(createMemoryArchiveStore({ grows: true }), NOW_MS, {
       afterFull: async (growing, nowMs) => {
-        await lengthenRule(growing, RULE, never);
+        await storeRule(growing, RULE, never);
         await prune(growing, WINDOW, nowMs);
       },
     });
@@ -165,7 +168,7 @@ describe('a year with three epochs', () => {
 
   test('is the same if the pruning fails again and again', async () => {
     const { archive } = await year();
-    await lengthenRule(archive, RULE, never);
+    await storeRule(archive, RULE, never);
     const first = await planRemovals(archive, WINDOW, NOW_MS, never);
     for (
       let calls = 0, limit = 1, next = first;
@@ -205,7 +208,7 @@ describe('a year with three epochs', () => {
 
   test('refuses a thinned time even if no key has changed, because users may have', async () => {
     const { archive, backups } = await yearArchive(createMemoryArchiveStore(), NOW_MS, { isIdle: true });
-    await lengthenRule(archive, RULE, never);
+    await storeRule(archive, RULE, never);
     await prune(archive);
     await expect(plan(archive, '2026-10-09T00:00:00Z')).rejects.toThrow('thinned there');
     const { name } = backups.find(({ date }) => date === '2026-10-01') ?? expect.fail('no backup');
@@ -220,14 +223,14 @@ describe('the stored rule', () => {
     const { archive } = await thinned();
     const second = await copy(archive);
     for (const policy of [WINDOW, SHORT]) {
-      expect(await lengthenRule(archive, policy, never)).toEqual(RULE.thinning);
+      expect((await storeRule(archive, policy, never)).thinning).toEqual(RULE.thinning);
       expect(await prune(archive, policy)).toBe(0);
     }
-    await replaceRule(archive, SHORT, never);
+    await changeRetention(archive, () => ({ thinning: SHORT.thinning }), never);
     await copy(archive, second.store);
     await prune(second);
     expect(await datesIn(second)).toEqual(KEPT);
-    await replaceRule(second, SHORT, never);
+    await changeRetention(second, () => ({ thinning: SHORT.thinning }), never);
     await copy(archive, second.store);
     for (const place of [archive, second]) {
       await prune(place);
@@ -250,7 +253,7 @@ describe('the stored rule', () => {
     const before = [...objects.keys()];
     for (const change of [
       () => prune(archive),
-      () => lengthenRule(archive, SHORT, never),
+      () => storeRule(archive, SHORT, never),
       () => pin(archive, 'x', '2026-06-01'),
     ])
       await expect(change()).rejects.toThrow(/nothing in .* is pruned/);
@@ -362,7 +365,7 @@ test('without a rule, a clock that is far behind prunes nothing', async () => {
 
 describe('a backup that the rule keeps', () => {
   const missing = (date: string): unknown =>
-    expect.stringMatching(`${on(date).name} of ${date}.* is missing`);
+    expect.stringMatching(`${on(date).name}( of ${date}.*|/data) (is missing|no longer exists)`);
   function lose(objects: Map<string, unknown>, part: string): void {
     for (const key of objects.keys()) if (key.includes(part)) objects.delete(key);
   }
@@ -380,6 +383,7 @@ describe('a backup that the rule keeps', () => {
     expect(await problemsIn(archive)).toEqual(dates.map(missing));
     const { problems } = await verifyArchive(archive, { signal: never });
     expect(problems.map(({ problem }) => problem)).toEqual(dates.map(missing));
+    await prune(archive, { forgetsMissing: true });
     await listThinned(archive, { forgetsMissing: true, signal: never });
     expect(await problemsIn(archive)).toEqual([]);
   });
@@ -390,7 +394,7 @@ describe('a backup that the rule keeps', () => {
     expect(await problemsIn(archive)).toEqual([missing('2027-01-09')]);
     const epoch = (await listEpochs(archive, never)).at(-1) ?? expect.fail('no epoch');
     await fullAt({ archive, epoch }, Number(on('2027-01-15').revision), NOW_MS + DAY_MS);
-    await lengthenRule(archive, { ...WINDOW, thinning: { ...NO_THINNING, daily: 60 } }, never);
+    await storeRule(archive, { ...WINDOW, thinning: { ...NO_THINNING, daily: 60 } }, never);
     expect(await problemsIn(archive)).toEqual([]);
   });
 

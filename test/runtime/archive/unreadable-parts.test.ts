@@ -15,7 +15,7 @@ import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import { parseTarget } from '../../../src/backup/restore/restore-target.ts';
 import { ArchiveStoreError, readWhole } from '../../../src/backup/store/store-port.ts';
 import { passingOver } from '../../../src/backup/store/unreadable-parts.ts';
-import { planRemovals } from '../../../src/backup/upkeep/retention.ts';
+import { planRemovals, removalsOf } from '../../../src/backup/upkeep/retention.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
 import { findArchiveEnd } from '../../../src/framework/archiving/archive-end.ts';
@@ -82,6 +82,13 @@ const copyTo = (archive: string): Promise<CopyReport> =>
 const plan = async (target: string): Promise<bigint> =>
   (await planRestore(await toRead(), parseTarget(target), { nowMs: 1e15, signal: never })).revision;
 
+/** The keys that a pruning would delete which keeps only the newest full backup. */
+async function removals(): Promise<readonly string[]> {
+  const archive = await toChange();
+  const planned = await planRemovals(archive, { keepFulls: 1, keepMs: 0 }, 1e15, never);
+  return (await Array.fromAsync(removalsOf(archive, planned, never))).flat();
+}
+
 test.for([
   { part: folderOf(newData), revision: '50' },
   { part: newData, revision: '50' },
@@ -134,12 +141,11 @@ test('an unreadable earlier epoch does not hide the newest, and an unreadable ne
   await store(later.store.objects);
   close(epochPrefix(1));
   expect(await plan('head')).toBe(20n);
-  await expect(planRemovals(await toChange(), { keepFulls: 1, keepMs: 0 }, 1e15, never)).rejects.toThrow(
-    'EACCES',
-  );
+  expect(await removals()).toEqual([]);
   reopen();
   close(epochPrefix(2));
   await expect(plan('head')).rejects.toThrow('EACCES');
+  await expect(removals()).rejects.toThrow('EACCES');
 });
 
 test.for(['epochs/', fullsPrefix(1)])('an unreadable %s is not taken for an empty one', async (part) => {
@@ -153,15 +159,15 @@ test('a restore does not take an unreadable end of the log for its end, unless i
   expect(await plan('40')).toBe(40n);
 });
 
-test.for([folderOf(oldData), newData, lastSegment, logPrefix(1)])(
-  'nothing is pruned while %s cannot be read',
-  async (part) => {
-    close(part);
-    await expect(planRemovals(await toChange(), { keepFulls: 1, keepMs: 0 }, 1e15, never)).rejects.toThrow(
-      'EACCES',
-    );
-  },
-);
+test.for([lastSegment, logPrefix(1)])('nothing is pruned while %s cannot be read', async (part) => {
+  close(part);
+  await expect(removals()).rejects.toThrow('EACCES');
+});
+
+test.for([folderOf(oldData), newData])('no full backup is pruned because %s cannot be read', async (part) => {
+  close(part);
+  expect((await removals()).filter((key) => key.startsWith(fullsPrefix(1)))).toEqual([]);
+});
 
 test('a log is neither continued nor copied past an unreadable segment, and nothing unreadable is overwritten', async () => {
   close(lastSegment);

@@ -1,0 +1,39 @@
+import { expect, test } from 'vitest';
+import { DAY_MS } from '../../src/base/duration.ts';
+import type { FollowerProcess } from './follower-process.ts';
+import { startTrial } from './trial.ts';
+
+/** Returns the days and the full backups that each location keeps. */
+async function keptBy(follower: FollowerProcess): Promise<readonly unknown[]> {
+  const { archive } = await follower.awaitView(
+    'the retention of both locations',
+    (view) => view.archive.retention !== undefined && view.archive.copy?.retention !== undefined,
+  );
+  return [archive.retention, archive.copy?.retention].map(
+    (kept) => kept && [kept.keepMs / DAY_MS, kept.keepFulls],
+  );
+}
+
+test('each location keeps its retention at a start without the options, and takes one that is typed', async (context) => {
+  const trial = await startTrial(context);
+  const places = { 'archive-copy': trial.path('second') };
+  const keep = { 'archive-keep': '10w', 'archive-copy-keep': '52w', 'archive-keep-fulls': '9' };
+  await trial.follow({ ...places, ...keep }).then(async (first) => {
+    await keptBy(first);
+    await first.stop();
+  });
+
+  const forgetful = await trial.follow(places);
+  expect(await keptBy(forgetful)).toEqual([
+    [70, 9],
+    [364, 9],
+  ]);
+  const status = await trial.run('backup status', { scheduler: forgetful.url });
+  expect(status).toMatch(/retention:? +10w and 9 full backups\n.*its retention:? +52w and 9 full backups\n/s);
+  await forgetful.stop();
+
+  expect(await keptBy(await trial.follow({ ...places, 'archive-keep': '1w' }))).toEqual([
+    [7, 9],
+    [364, 9],
+  ]);
+});
