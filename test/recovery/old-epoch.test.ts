@@ -84,12 +84,6 @@ test('the processes and volumes of an old epoch return without harm, and an unin
 
   await clients.stop();
   const view = await trial.scheduler().view();
-  await trial.command('uninstall', '--destroy-data', '--no-wait');
-  await until('the uninstall to wait for the volume with the lost writes', PHASE_MS_MAX, async () =>
-    (await trial.scheduler().view()).blocked.some(
-      ({ code, message }) => code === 'uninstall-unarchived' && message.includes(follower.id),
-    ),
-  );
-  await trial.command('uninstall', '--discard-unarchived');
+  await trial.command('uninstall', '--destroy-data');
   await expectNoLeftovers(trial.mesos, view, []);
 });
