@@ -82,7 +82,7 @@ test('docs/lost-site.md rehearses beside the running cluster, which notices noth
   );
   await until('the living cluster’s own files', PHASE_MS_MAX, () => late.map((file) => statSync(file)));
   const contents = (): Promise<string> =>
-    run('cd ~/etcd && find . -type f -exec cksum {} + | sort; ls /mnt/*');
+    run('cd ~/etcd && find . -type f -exec cksum {} + | sort; ls --ignore=watch.json /mnt/*');
   const [before, { members, epoch }] = [await contents(), await view()];
   const rehearsed = (words: string): string =>
     `etcd-mesos ${words} --config ~/etcd --scheduler https://127.0.0.1:${port + 1}`;

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import type { ArchiverOptions } from '../../src/backup/archiver/archiver.ts';
 import { listFulls } from '../../src/backup/log/full.ts';
+import { planRestore } from '../../src/backup/restore/restore-plan.ts';
 import type { ArchiveStore } from '../../src/backup/store/store-port.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
 import { createSnapshotFile } from '../../src/runtime/archive/snapshot-file.ts';
@@ -59,6 +60,23 @@ test('what etcd has compacted is one gap, which the same snapshot closes', async
   await expectLog(compacted + 1n, [{ reason: 'compacted', from: '2', to: String(compacted) }]);
   expect(asked.snapshots).toBe(1);
   expect(await listFulls(place.archive, place.epoch, never)).toHaveLength(2);
+});
+
+test('the revisions from a snapshot carry the period of the absence', async (context) => {
+  const { place, write, archive, asked } = await beginAbsence(context);
+  const leftAtMs = clock.wallMs();
+  await write();
+
+  const later = { ...clock, wallMs: () => clock.wallMs() + 60_000 };
+  await archive({ clock: later }).catchUp();
+
+  expect(asked.snapshots).toBe(1);
+  const restoring = planRestore(
+    place.archive,
+    { kind: 'time', atMs: leftAtMs + 30_000 },
+    { nowMs: later.wallMs(), signal: never },
+  );
+  await expect(restoring).rejects.toThrow(/any revision from 1 to 241:/);
 });
 
 test('the missed revisions do not wait for the backup', async (context) => {

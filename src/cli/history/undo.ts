@@ -195,7 +195,12 @@ function report(undo: UndoReport, flags: UndoFlags): void {
 function pointJson(point: UndoPoint): object {
   const revision = String(point.revision);
   if ('place' in point) return { epoch: null, revision, atMs: null };
-  return { epoch: point.ancestry.epoch.document.epoch, revision, atMs: point.atMs };
+  return {
+    epoch: point.ancestry.epoch.document.epoch,
+    revision,
+    atMs: point.atMs,
+    earliestMs: point.earliestMs,
+  };
 }
 
 function nothingWrittenText({ plan, stop }: UndoReport): string {

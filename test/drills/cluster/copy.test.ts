@@ -52,7 +52,7 @@ async function rememberArchive({ archive, scheduler }: RealCluster): Promise<() 
   const read = async () => {
     const entries = readdirSync(archive, { recursive: true, withFileTypes: true });
     const files = entries
-      .filter((entry) => entry.isFile() && !entry.name.includes('life.json'))
+      .filter((entry) => entry.isFile() && !/(life|watch)\.json/.test(entry.name))
       .map((entry) => join(entry.parentPath, entry.name));
     const revision = (await scheduler().view()).archive?.archivedRevision;
     return { revision, files: new Map(files.sort().map((file) => [file, readFileSync(file)])) };

@@ -8,13 +8,14 @@ export type Step = readonly [
   second: number,
   change: Change,
   keys: readonly string[],
-  value?: object | string,
-  lease?: bigint,
+  value?: object | string | undefined,
+  lease?: bigint | undefined,
+  earliestSecond?: number,
 ];
 
 /** The first step is revision 2. The period begins with the step at index `from`. */
 export async function summarise(steps: readonly Step[], from = 0): Promise<Conclusions> {
-  const log = steps.map(([second, change, keys, value = {}, lease = 0n], index) => {
+  const log = steps.map(([second, change, keys, value = {}, lease = 0n, earliestSecond], index) => {
     const revision = BigInt(index + 2);
     const events = keys.map((key) => ({
       change,
@@ -24,13 +25,18 @@ export async function summarise(steps: readonly Step[], from = 0): Promise<Concl
       lease,
       version: 3n,
     }));
-    return { kind: 'changes', revision, atMs: second * 1000, events } as const;
+    const earliestMs = earliestSecond === undefined ? undefined : earliestSecond * 1000;
+    return { kind: 'changes', revision, atMs: second * 1000, earliestMs, events } as const;
   });
   const summary = new Summary(60_000, ['/registry']);
   await summary.recall(log.slice(0, from));
   for (const changes of log.slice(from)) summary.add(changes);
   return summary.finish();
 }
+
+/** The same steps, as an archiver logs them that was away between these seconds. */
+export const readLate = (from: number, to: number, steps: readonly Step[]): Step[] =>
+  steps.map(([, change, keys, value, lease]) => [to, change, keys, value, lease, from]);
 
 export const many = (count: number, nameOf: (index: number) => string): string[] =>
   Array.from({ length: count }, (_, index) => nameOf(index));
