@@ -8,6 +8,7 @@ import type { VerifyOptions } from '../upkeep/verify.ts';
 import { Copier } from './copier.ts';
 import { checkCopiedArchive } from './copy-check.ts';
 import { type CopierOptions, copyAndReport } from './epoch-copier.ts';
+import { compareEpoch } from './epoch-relation.ts';
 import { lastingFulls } from './shortfall.ts';
 import { findUnpruned } from './unpruned-fulls.ts';
 
@@ -98,6 +99,10 @@ async function copyMissingFulls(
   signal: AbortSignal,
 ): Promise<void> {
   for (const { full, epoch, hasData } of await findUnpruned(lastingFulls(original), options.to, signal)) {
-    if (!hasData) await copyAndReport(full, epoch, options, signal);
+    if (hasData) continue;
+
+    // The copy's log must not continue the backup of another history. The check names what is left out.
+    const relation = await compareEpoch(options, epoch.document.epoch, signal);
+    if (relation !== 'other') await copyAndReport(full, epoch, options, signal);
   }
 }

@@ -130,12 +130,17 @@ async function readEventsUpTo(
 ): Promise<readonly EtcdEvent[]> {
   const { archive, ancestry } = side;
   const full = isLogged(ancestry, revision) ? undefined : findFullAt(side, revision);
+  if (full !== undefined) {
+    const { events } = await unlessDamaged(readLastInFull(archive, full, signal));
+    return events.map(readEvent);
+  }
 
-  const events =
-    full === undefined
-      ? await readLoggedIn(archive, ancestry, revision, signal)
-      : (await unlessDamaged(readLastInFull(archive, full, signal))).events;
-  return events.map(readEvent);
+  const logged = await readLoggedIn(archive, ancestry, revision, signal);
+  if (logged.length > 0) return logged.map(readEvent);
+
+  // The damage may lie in an earlier segment than the revision itself.
+  const runs = [{ after: revision - 1n, last: revision }];
+  return (await readLoggedIn(archive, { ...ancestry, runs }, revision, signal)).map(readEvent);
 }
 
 /** @param logged the last events of a log. They may begin in the middle of a revision. */

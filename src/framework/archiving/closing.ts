@@ -153,6 +153,11 @@ export class ClosingWork {
     keeper.archiver?.flush();
     const { archivedRevision, lastFull } = keeper.progress();
 
+    // A copy that is refused may have other writes under the same revisions (rule F2).
+    const { halted } = keeper;
+    if (place.name === 'copy' && halted?.state === 'refused')
+      return { revision: '0', problem: halted.problem };
+
     const { seen, archive } = await lookAt(place, { clock: shared.clock, record }, signal);
     if (seen.kind === 'unreadable') return { revision: '0', problem: seen.problem };
 

@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
+import { copyAndCheck } from '../../../src/backup/copy/checked-copy.ts';
 import { Copier } from '../../../src/backup/copy/copier.ts';
 import { openCopy } from '../../../src/backup/copy/open-copy.ts';
-import { segmentKey } from '../../../src/backup/format/object-keys.ts';
-import { type Archive, openArchive } from '../../../src/backup/log/archive.ts';
+import { epochPrefix, segmentKey } from '../../../src/backup/format/object-keys.ts';
+import { type Archive, beginEpoch, openArchive } from '../../../src/backup/log/archive.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
@@ -78,6 +79,29 @@ test('a recovery’s epoch does not inherit the other history of the copy', asyn
   await original.restoreTo(original.last);
 
   await expect(copy(original.archive, to)).rejects.toMatchObject(REFUSAL);
+});
+
+test('`backup copy` of a follower’s archive leaves a forked epoch alone, and copies the next', async () => {
+  const { original, to } = await revert();
+  const listEpoch = (): unknown => [...to.objects].filter(([key]) => key.startsWith(epochPrefix(1)));
+  const before = listEpoch();
+  await writeOthers(original, 2n);
+  await original.full();
+
+  const birth = { epoch: 2, clusterId: 'abc', parent: null, atMs: 3 };
+  original.epoch = await beginEpoch(original.archive, birth, never);
+  await original.takeOver();
+  await original.log.writeGap({ reason: 'begin', from: '1', to: '120' });
+  await original.full();
+
+  const from = { ...original.archive, owner: 'follower-a1' };
+  const target = await openCopy(from, { store: to, keyHint: '' }, never);
+  const report = await copyAndCheck({ from, to: target, clock, ids: createSystemIds() }, never);
+  expect(listEpoch()).toEqual(before);
+  expect(report).toMatchObject({
+    restorable: { revision: '120' },
+    copyProblems: [expect.stringContaining('of epoch 1 is missing')],
+  });
 });
 
 test('a gap follows an end of the copy that the original has lost', async () => {
