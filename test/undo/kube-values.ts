@@ -24,7 +24,8 @@ export const boundTo = (claim: string, uid = claim, policy = 'Delete'): object =
   spec: { claimRef: { namespace: 'shop', name: claim, uid }, persistentVolumeReclaimPolicy: policy },
 });
 
-export const encrypted = (text: string, key = 'one'): string => `k8s:enc:aescbc:v1:${key}:${text}`;
+/** The control character keeps a text with colons from being read as a part of the key's name. */
+export const encrypted = (text: string, key = 'one'): string => `k8s:enc:aescbc:v1:${key}:\x01${text}`;
 
 export const helmRelease = (status: string): string =>
   object('release', [], {}, { labels: { owner: 'helm', status } });
