@@ -113,7 +113,7 @@ describe('a confirmed uninstall', () => {
     world.record = { ...world.record, seats: [], uninstall };
 
     const wait = passWith(world, { spool: { ...EMPTY_SPOOL, revision: '120' } });
-    expect(wait).toMatch(/restores only revision 100, but the cluster has reached 120.*--discard-unarchived/);
+    expect(wait).toMatch(/ends at revision 100, and lacks the last writes.*--discard-unarchived/);
     expect(wait).not.toContain('--cancel');
     expect(world.last?.givenUp).toBe(false);
   });

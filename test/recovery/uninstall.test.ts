@@ -25,7 +25,7 @@ test('an uninstall keeps every write of a client that never pauses, and waits wh
 
   renameSync(trial.archive, `${trial.archive}.away`);
   await trial.command('uninstall', '--destroy-data', '--no-wait');
-  await awaitWaitFor(trial, 'but the cluster has reached');
+  await awaitWaitFor(trial, 'lacks the last writes');
   const { stdout } = await trial.cli('status');
   expect(stdout).toMatch(/uninstall\s+--cancel[\s\S]*uninstall\s+--discard-unarchived/);
   await writer.awaitWrite();
@@ -57,6 +57,6 @@ test('an uninstall that has ended the writes can be cancelled, and the next one 
   renameSync(trial.archive, `${trial.archive}.away`);
   expect((await trial.cli('uninstall', '--discard-unarchived')).code).toBe(1);
   await trial.command('uninstall', '--destroy-data', '--no-wait');
-  await awaitWaitFor(trial, 'but the cluster has reached');
+  await awaitWaitFor(trial, 'lacks the last writes');
   expect(await trial.command('uninstall', '--discard-unarchived')).toContain('the cluster is uninstalled');
 });

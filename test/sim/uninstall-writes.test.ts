@@ -136,6 +136,14 @@ describe('an uninstall while the archive is full', () => {
     expect(world.leftovers()).toEqual([]);
   });
 
+  test('is caught by the checker if it does not wait', async () => {
+    const [world] = await uninstallWhileFull();
+
+    // The checker knows only of the commands that go through the world's operator.
+    void world.scheduler()?.submit(DISCARD);
+    await expect(awaitEnd(world)).rejects.toThrow('D5 violated');
+  });
+
   test('needs only the second location', async () => {
     const [world] = await uninstallWhileFull({ hasCopy: true });
 

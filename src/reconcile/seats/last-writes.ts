@@ -185,21 +185,24 @@ function objectionToLoss(pass: Pass, neededOf: (end: LocationEnd) => string): Ob
 
   // Without members, the scheduler may have the only copy of their last writes.
   const buffered = hasMemberData(pass) ? '0' : spool.revision;
-  const needs = locations.map((end) => ({ end, needed: highestUint64([neededOf(end), buffered]) }));
-  if (needs.some(({ end, needed }) => needed === '0' || restores(end, needed))) return null;
+  const hasAll = (end: LocationEnd): boolean => {
+    const needed = highestUint64([neededOf(end), buffered]);
+    return needed === '0' || restores(end, needed);
+  };
 
-  return needs.map(({ end, needed }) => describeLack(end, needed)).join('; ');
+  return locations.some(hasAll) ? null : locations.map(describeLack).join('; ');
 }
 
 function restores({ revision }: LocationEnd, needed: string): boolean {
   return revision !== undefined && compareUint64(revision, needed) >= 0;
 }
 
-function describeLack({ place, revision, problem }: LocationEnd, needed: string): string {
+/** It leaves out the members' revision, because the waiting command prints each change of the message. */
+function describeLack({ place, revision, problem }: LocationEnd): string {
   if (revision === undefined) return `${place} is being checked`;
 
-  const extent = revision === '0' ? 'is not known to restore anything' : `restores only revision ${revision}`;
-  return `${place} ${extent}, but the cluster has reached ${needed}${problem === null ? '' : ` (${problem})`}`;
+  const extent = revision === '0' ? 'is not known to restore anything' : `ends at revision ${revision}`;
+  return `${place} ${extent}, and lacks the last writes${problem === null ? '' : ` (${problem})`}`;
 }
 
 /** The archiver stores the files of an earlier epoch and deletes them, once the archive takes writes. */
