@@ -6,6 +6,7 @@ import {
   isUncheckedGap,
   selectEndPins,
 } from '../../backup/follow/follower-names.ts';
+import { writeTimeText } from '../../backup/restore/restore-target.ts';
 import type { StartCheck } from '../../backup/upkeep/start-check.ts';
 import type { ArchiveSurvey, FullSurvey, Problem } from '../../backup/upkeep/survey.ts';
 import type { Finding, Verification } from '../../backup/upkeep/verify.ts';
@@ -99,15 +100,16 @@ function epochLines(
     ...(restorable.length === 0 ? [`  ${paint('nothing can be restored', 'red')}`] : []),
     ...restorable
       .filter((one) => !one.thinned)
-      .map(({ from, to, fromMs, toMs }) =>
+      .map(({ from, to, fromMs, toMs, toEarliestMs }) =>
         from === to
           ? `  can be restored: revision ${from}${atTime(fromMs)}`
-          : `  can be restored: revision ${from}${atTime(fromMs)} to ${to}${atTime(toMs)}`,
+          : `  can be restored: revision ${from}${atTime(fromMs)} to ${to}${atTime(toMs, toEarliestMs)}`,
       ),
   ];
 }
 
-const atTime = (ms: number | null): string => (ms === null ? '' : ` (${timeOf(ms)})`);
+const atTime = (atMs: number | null, earliestMs?: number): string =>
+  atMs === null ? '' : ` (${writeTimeText({ atMs, earliestMs })})`;
 
 /** The output of `etcd-mesos backup show`. */
 export function renderFull(full: FullSurvey, paint: Paint): string {
