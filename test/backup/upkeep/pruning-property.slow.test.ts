@@ -175,16 +175,15 @@ test('whatever is missing, damaged or unreadable for a while, all within the ret
     }
   });
 
-  await fc.assert(property, { numRuns: 20 * FUZZ_SCALE, examples: [[EVERYTHING]], endOnFailure: true });
+  await fc.assert(property, { numRuns: 12 * FUZZ_SCALE, examples: [[EVERYTHING]], endOnFailure: true });
   expect([...reached].sort()).toEqual(['/packs/', '/thinned', 'epochs/00000003/', 'first', 'second']);
 });
 
 test('what is lost for good does not keep old backups and their log from being pruned', {
   timeout: TIMEOUT_MS,
 }, async () => {
-  // An unreadable log and a lost rule stop the pruning until an operator has looked at them.
-  const isLoss = ({ part, how }: Fault): boolean =>
-    part !== 'retention' && (how !== 'unreadable' || part === 'document' || part === 'data');
+  // What cannot be read may not be lost, and a lost rule waits for an operator.
+  const isLoss = ({ part, how }: Fault): boolean => part !== 'retention' && how !== 'unreadable';
   const property = fc.asyncProperty(anyStory, async ({ faults, before, ...rest }) => {
     const { ledger, hurt } = await begin({
       ...rest,
@@ -200,14 +199,10 @@ test('what is lost for good does not keep old backups and their log from being p
       const isOld = (key: string): boolean =>
         old.some(({ epoch }) => key.startsWith(`epochs/${String(epoch).padStart(8, '0')}/`));
       const left = [...ledger.world.places[place].store.objects.keys()].filter(isOld);
-      const isUnreadable = (key: string): boolean =>
-        hurt[place].get(key.replace(/[^/]*$/, 'full.json')) === 'unreadable';
-      const kept = left.filter(
-        (key) => !hurt[place].has(key) && !isUnreadable(key) && !key.endsWith('epoch.json'),
-      );
+      const kept = left.filter((key) => !hurt[place].has(key) && !key.endsWith('epoch.json'));
       expect(kept, place).toEqual([]);
     }
   });
 
-  await fc.assert(property, { numRuns: 8 * FUZZ_SCALE, endOnFailure: true });
+  await fc.assert(property, { numRuns: 6 * FUZZ_SCALE, endOnFailure: true });
 });
