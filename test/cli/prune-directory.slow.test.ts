@@ -13,6 +13,7 @@ import { temporaryDirectory } from '../proxy/proxy-process.ts';
 import { clockAt, runCli } from './run-cli.ts';
 
 const LAST_DAY_MS = Date.parse('2026-06-15T00:00:00Z');
+const MONTHLY = { 'archive-keep': '30d', 'archive-keep-thinned': 'monthly=12' };
 
 let original = '';
 beforeAll(async () => {
@@ -75,11 +76,17 @@ test('prune keeps the longer of the stored retention and the directory’s, and 
 });
 
 test('prune obeys a thinning rule that only the directory has yet', async (context) => {
-  const { backup, fulls } = clusterWith(context, { 'archive-keep-thinned': 'monthly=12' });
+  const { backup, fulls } = clusterWith(context, MONTHLY);
   await backup('prune', '--yes');
   expect(fulls()).toBe(31 + 3);
   expect(await backup('list')).toMatch(/thinned: monthly=12\n.*3 thinned backups/s);
   expect(await backup('verify')).toContain('all data is intact and can be restored');
+});
+
+test('prune assumes no period where none is stored or set', async (context) => {
+  const { backup, fulls } = clusterWith(context, {});
+  expect(await backup('prune', '--yes')).toContain('the archive has no stored period');
+  expect(fulls()).toBe(90);
 });
 
 test('prune obeys a file in ETCD_MESOS_CONFIG, and deletes nothing by default if it cannot be read', async (context) => {
@@ -119,7 +126,7 @@ test('prune names the directory’s rule beside a typed one, and claims no perio
 });
 
 test('prune forgets a missing backup only when it is told to', async (context) => {
-  const { backup, location } = clusterWith(context, { 'archive-keep-thinned': 'monthly=12' });
+  const { backup, location } = clusterWith(context, MONTHLY);
   await backup('prune', '--yes');
   for (const mark of globSync('**/thinned', { cwd: location }))
     rmSync(join(location, mark, '..'), { recursive: true });

@@ -277,10 +277,7 @@ function recentOf(byName: readonly ListedObject[]): readonly ListedObject[] {
   return byName.slice(byName.findIndex((object) => newest.includes(object)));
 }
 
-/**
- * Lists an epoch's full backups, oldest first. Rejects with an {@link ArchiveError} if any backup is damaged. Skipping
- * a damaged backup could make the retention policy delete data that is still needed.
- */
+/** Lists an epoch's full backups, oldest first. Rejects with an {@link ArchiveError} if any backup is damaged. */
 export async function listFulls(
   archive: Archive,
   epoch: Epoch,
