@@ -84,6 +84,7 @@ const REALM_FLAGS: Readonly<Record<Realm, string>> = {
   scheduler: '--authenticate_http_frameworks',
   readonly: '--authenticate_http_readonly',
   readwrite: '--authenticate_http_readwrite',
+  changes: '--authenticate_http_readwrite',
 };
 
 function agentFlags(agent: AgentSettings, { home, isolation, path }: ApacheMesosOptions): string[] {

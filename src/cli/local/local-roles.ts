@@ -50,6 +50,8 @@ interface MasterFlags {
   readonly authenticateHttpFrameworks?: true;
   readonly authenticateHttpReadonly?: true;
   readonly authenticateHttpReadwrite?: true;
+  readonly authenticateHttpChanges?: true;
+  readonly agentSecretFile?: string;
   readonly acls?: string;
   readonly logLevel: 'info';
 }
@@ -85,6 +87,11 @@ function registerMaster(command: Command): void {
     .option('--authenticate-http-frameworks', 'Require schedulers to authenticate')
     .option('--authenticate-http-readonly', 'Require authentication to read /state, /slaves and /tasks')
     .option('--authenticate-http-readwrite', 'Require authentication for the operator API')
+    .option(
+      '--authenticate-http-changes',
+      'Require authentication only for operator calls that change something',
+    )
+    .option('--agent-secret-file <path>', 'File with a secret that every agent must know')
     .option('--acls <path>', 'File with access rules, in mesos-master format')
     .action(async (flags: MasterFlags) => {
       if ((flags.zk === undefined) !== (flags.registryDir === undefined)) {
@@ -94,6 +101,7 @@ function registerMaster(command: Command): void {
         ...(flags.authenticateHttpFrameworks === true ? (['scheduler'] as const) : []),
         ...(flags.authenticateHttpReadonly === true ? (['readonly'] as const) : []),
         ...(flags.authenticateHttpReadwrite === true ? (['readwrite'] as const) : []),
+        ...(flags.authenticateHttpChanges === true ? (['changes'] as const) : []),
       ];
       const { runLocalMaster } = await import('../../runtime/trial/local-roles.ts');
       await runLocalMaster({
@@ -115,6 +123,7 @@ function registerMaster(command: Command): void {
           tokensFile: flags.tokens ?? null,
           realms,
           aclsFile: flags.acls ?? null,
+          agentSecretFile: flags.agentSecretFile ?? null,
         },
         logLevel: flags.logLevel,
       });
@@ -124,6 +133,7 @@ function registerMaster(command: Command): void {
 interface AgentFlags {
   readonly master: string | ZooKeeperUrl;
   readonly workDir: string;
+  readonly secretFile?: string;
   readonly hostname: string;
   readonly ip: string;
   readonly port: number;
@@ -143,6 +153,10 @@ function registerAgent(command: Command): void {
     .description('Run a Mesos agent that starts tasks on this machine')
     .requiredOption('--master <url>', 'Address of a local master, or the masters’ zk:// address', parseMaster)
     .requiredOption('--work-dir <path>', 'Directory for the agent’s state, sandboxes and volumes')
+    .option(
+      '--secret-file <path>',
+      'File with the master’s --agent-secret-file; the agent obeys no other master',
+    )
     .option('--hostname <name>', 'Host name to advertise in offers', 'localhost')
     .option('--ip <address>', 'IP address to advertise in offers', '127.0.0.1')
     .option(
@@ -180,6 +194,7 @@ function registerAgent(command: Command): void {
         sandboxPathVolumes: flags.isolation === 'volume/sandbox_path',
         workDirectory: flags.workDir,
         master: flags.master,
+        secretFile: flags.secretFile ?? null,
         logLevel: flags.logLevel,
       });
     });

@@ -42,6 +42,7 @@ export interface LocalClusterWorld extends RoleWorld {
   readonly random: Random;
   readonly ids: Ids;
   readonly http: HttpTransport;
+  readonly listeningUrls: (pid: number) => Promise<readonly string[]>;
 }
 
 export interface LocalAgent {

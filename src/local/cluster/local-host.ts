@@ -84,7 +84,7 @@ export async function createLocalHost(
     start: async (ip = agent.ip) => {
       agent.ip = ip;
       const settings = { ...options, ...agent, workDirectory: directory, masterAddress: masters.address };
-      const command = programs.agent({ ...settings, marks });
+      const command = programs.agent({ ...settings, marks, secretFile: masters.agentSecretFile });
       const started = startRole(world, { command, home: directory, variables: marks });
       identity = started;
       await awaitStart(clock, { identity: started, what: `agent ${hostname}`, home: directory }, async () => {

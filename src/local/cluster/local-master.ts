@@ -27,6 +27,7 @@ export interface LocalMasterOptions {
 
 export interface LocalMasterWorld extends RoleWorld {
   readonly http: HttpTransport;
+  readonly listeningUrls: (pid: number) => Promise<readonly string[]>;
   /** Environment variables that identify the cluster's processes. */
   readonly variables: Readonly<Record<string, string>>;
 }
@@ -54,9 +55,32 @@ export function createLocalMaster(options: LocalMasterOptions, world: LocalMaste
   const url = `http://127.0.0.1:${port}`;
   let identity: ProcessIdentity | null = null;
   let shouldRun = false;
+  /** The process that was last seen listening on the port. */
+  let listener: ProcessIdentity | null = null;
 
-  const ask = (method: 'GET' | 'POST', path: string, body: object | null, limitMs = CALL_MS_MAX) =>
-    request(world, { method, url: `${url}${path}`, headers: options.headers, body, limitMs });
+  /** Any user can take the port while the master does not hold it, and must not be sent the credentials. */
+  async function holdsPort(): Promise<boolean> {
+    const current = identity;
+    if (current === null || !isAlive(current)) return false;
+    if (listener === current) return true;
+
+    const urls = await world.listeningUrls(current.pid).catch((): readonly string[] => []);
+    if (urls.includes(url)) listener = current;
+    return listener === current;
+  }
+
+  async function ask(
+    method: 'GET' | 'POST',
+    path: string,
+    body: object | null,
+    limitMs = CALL_MS_MAX,
+  ): Promise<MasterResponse> {
+    const { headers } = options;
+    if ('authorization' in headers && !(await holdsPort()))
+      throw new LocalMesosError('operator-call-failed', `the master at ${url} is not running`);
+
+    return await request(world, { method, url: `${url}${path}`, headers, body, limitMs });
+  }
 
   function spawn(): ProcessIdentity {
     const started = startRole(world, {

@@ -48,6 +48,8 @@ export interface LocalAccess {
   readonly realms?: readonly Realm[];
   /** ACLs in the JSON format of `mesos-master --acls`. */
   readonly acls?: object;
+  /** A file with the secret by which the masters and agents of the local Mesos recognize each other. */
+  readonly agentSecretFile?: string;
 }
 
 export interface LocalMastersWorld extends LocalMasterWorld {
@@ -59,6 +61,7 @@ export interface LocalMasters {
   readonly urls: readonly string[];
   /** The master address to pass to agents and schedulers. This is a `zk://…` URL if the masters use ZooKeeper. */
   readonly address: string;
+  readonly agentSecretFile: string | null;
   start(): Promise<void>;
   /** Returns the index of the leading master, or `null` if there is no leader. */
   leading(): Promise<number | null>;
@@ -113,6 +116,7 @@ export async function createLocalMasters(
   return {
     urls: masters.map(({ url }) => url),
     address: zookeeper ?? masterAt(0).url,
+    agentSecretFile: options.access?.agentSecretFile ?? null,
     start: async () => {
       await Promise.all(masters.map((master) => master.start()));
       await awaitLeader();
@@ -175,6 +179,7 @@ function writeAccess(directory: string, access: LocalAccess): MasterAccessFiles 
     credentials: write('credentials.json', { credentials }),
     tokens: access.tokensFile ?? null,
     acls: access.acls === undefined ? null : write('acls.json', access.acls),
+    agentSecret: access.agentSecretFile ?? null,
     realms: access.realms ?? ['scheduler', 'readonly', 'readwrite'],
   };
 }

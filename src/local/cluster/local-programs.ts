@@ -41,6 +41,7 @@ function masterArguments(master: MasterSettings): string[] {
   args.push('--credentials', access.credentials);
   if (access.tokens !== null) args.push('--tokens', access.tokens);
   if (access.acls !== null) args.push('--acls', access.acls);
+  if (access.agentSecret !== null) args.push('--agent-secret-file', access.agentSecret);
   return [...args, ...access.realms.map((realm) => REALM_OPTIONS[realm])];
 }
 
@@ -48,6 +49,7 @@ const REALM_OPTIONS: Readonly<Record<Realm, string>> = {
   scheduler: '--authenticate-http-frameworks',
   readonly: '--authenticate-http-readonly',
   readwrite: '--authenticate-http-readwrite',
+  changes: '--authenticate-http-changes',
 };
 
 function agentArguments(agent: AgentSettings): string[] {
@@ -58,6 +60,7 @@ function agentArguments(agent: AgentSettings): string[] {
   for (const [name, value] of Object.entries(agent.attributes ?? {})) {
     args.push('--attribute', `${name}:${value}`);
   }
+  if (agent.secretFile !== null) args.push('--secret-file', agent.secretFile);
   if (agent.zone !== undefined) args.push('--zone', agent.zone);
   if (agent.sandboxPathVolumes === true) args.push('--isolation', 'volume/sandbox_path');
   return args;

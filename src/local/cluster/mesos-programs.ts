@@ -49,6 +49,7 @@ export interface MasterAccessFiles {
   readonly credentials: string;
   readonly tokens: string | null;
   readonly acls: string | null;
+  readonly agentSecret: string | null;
   /** The Mesos HTTP realms (groups of endpoints) that require authentication. */
   readonly realms: readonly Realm[];
 }
@@ -61,6 +62,8 @@ export interface AgentSettings {
   readonly workDirectory: string;
   /** The URL of a single master, or a `zk://…` URL. */
   readonly masterAddress: string;
+  /** The file with the secret that the agent shares with the masters. */
+  readonly secretFile: string | null;
   readonly cpus: number;
   readonly memMb: number;
   readonly diskMb: number;

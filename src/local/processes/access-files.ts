@@ -49,6 +49,16 @@ function createTokenFileAuthenticator(path: string): Authenticator {
   return createTokenAuthenticator((token) => new Map(pairsIn(readAccessFile(path))).get(token) ?? null);
 }
 
+/** Reads the secret that a master shares with its agents. Throws with code `bad-credentials`. */
+export function readAgentSecret(path: string): string {
+  const secret = readAccessFile(path).trim();
+  if (secret !== '') return secret;
+
+  throw new LocalMesosError('bad-credentials', `'${path}' is empty`, {
+    hint: 'write a random secret into it',
+  });
+}
+
 export function readAcls(path: string): Acls {
   return parseAcls(readAccessFile(path, 'bad-acls'));
 }

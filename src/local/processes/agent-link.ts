@@ -1,4 +1,4 @@
-import { request } from 'node:http';
+import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { backoffMs } from '../../base/backoff.ts';
 import { describeError } from '../../base/errors.ts';
@@ -6,6 +6,14 @@ import type { Clock, Logger, Random } from '../../base/ports.ts';
 import { createJsonLineReader, toJsonLine } from '../messages/json-lines.ts';
 import type { AgentToMaster, MasterToAgent } from '../messages/messages.ts';
 import type { LeaderWatch } from './leadership.ts';
+import {
+  CHALLENGE_HEADER,
+  createNonce,
+  hasProofOf,
+  NONCE_HEADER,
+  PROOF_HEADER,
+  proofOf,
+} from './link-proof.ts';
 
 /**
  * An agent connects to the master with an HTTP upgrade request to this path. Both sides then exchange JSON lines.
@@ -21,6 +29,8 @@ const CONNECT_MS_MAX = 3000;
 
 export interface AgentLinkOptions {
   readonly leader: LeaderWatch;
+  /** If set, the agent obeys only a master that knows this secret. */
+  readonly secret?: string | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -57,18 +67,21 @@ export function openAgentLink(options: AgentLinkOptions): AgentLink {
 
   async function keepConnected(): Promise<void> {
     let failures = 0;
+    let isRefusalLogged = false;
     while (!closed.signal.aborted) {
       const attemptSignal = AbortSignal.any([closed.signal, leaderChanged.signal]);
       const master = masterUrl;
       if (master !== null) {
         try {
-          socket = await connectToMaster(master, clock, attemptSignal);
+          socket = await connectToMaster(master, options, attemptSignal);
           failures = 0;
           logger.info('master link up', { master });
           await readMessages(socket);
           logger.warn('master link down', { master });
         } catch (error) {
-          if (!isAborted(attemptSignal)) logger.debug('master link failed', { master, error });
+          const level = error instanceof LinkRefusal && !isRefusalLogged ? 'warn' : 'debug';
+          isRefusalLogged ||= error instanceof LinkRefusal;
+          if (!isAborted(attemptSignal)) logger[level]('master link failed', { master, error });
         }
       }
       if (isAborted(attemptSignal)) failures = 0;
@@ -119,28 +132,67 @@ export function openAgentLink(options: AgentLinkOptions): AgentLink {
   };
 }
 
-async function connectToMaster(masterUrl: string, clock: Clock, closed: AbortSignal): Promise<Duplex> {
+/** The agent and the master do not share a secret. Trying again does not help. */
+class LinkRefusal extends Error {}
+
+async function connectToMaster(
+  masterUrl: string,
+  { secret, clock }: AgentLinkOptions,
+  closed: AbortSignal,
+): Promise<Duplex> {
+  const first = await requestLink(masterUrl, {}, clock, closed);
+  if (secret === undefined) return connectionOf(masterUrl, first);
+
+  first.connection?.destroy();
+  const challenge = String(first.response.headers[CHALLENGE_HEADER]);
+  const handshake = { secret, challenge, nonce: createNonce() };
+  const headers = { [NONCE_HEADER]: handshake.nonce, [PROOF_HEADER]: proofOf('agent', handshake) };
+  const second = await requestLink(masterUrl, headers, clock, closed);
+  const connection = connectionOf(masterUrl, second);
+  if (hasProofOf('master', handshake, second.response.headers)) return connection;
+
+  connection.destroy();
+  throw new LinkRefusal(`${masterUrl} does not know the secret in --secret-file`);
+}
+
+interface LinkAnswer {
+  readonly response: IncomingMessage;
+  /** `null` if the master has refused the upgrade. */
+  readonly connection: Duplex | null;
+}
+
+function connectionOf(masterUrl: string, { response, connection }: LinkAnswer): Duplex {
+  if (connection !== null) return connection;
+
+  const refusal = `${masterUrl} returned HTTP ${response.statusCode}`;
+  if (response.statusCode === 401)
+    throw new LinkRefusal(`${refusal}, because agents must authenticate with its secret in --secret-file`);
+  throw new Error(`${refusal}, so it is not the leading master of local Mesos`);
+}
+
+async function requestLink(
+  masterUrl: string,
+  headers: OutgoingHttpHeaders,
+  clock: Clock,
+  closed: AbortSignal,
+): Promise<LinkAnswer> {
   const settled = new AbortController();
   const attempt = request(`${masterUrl}${LINK_PATH}`, {
-    headers: { connection: 'Upgrade', upgrade: LINK_PROTOCOL },
+    headers: { ...headers, connection: 'Upgrade', upgrade: LINK_PROTOCOL },
     signal: closed,
   });
   void clock.sleep(CONNECT_MS_MAX, settled.signal).then(() => {
     if (!settled.signal.aborted) attempt.destroy(new Error(`no response within ${CONNECT_MS_MAX} ms`));
   });
   try {
-    return await new Promise<Duplex>((resolve, reject) => {
-      attempt.once('upgrade', (_response, connection, head) => {
+    return await new Promise<LinkAnswer>((resolve, reject) => {
+      attempt.once('upgrade', (response, connection, head) => {
         if (head.length > 0) connection.unshift(head);
-        resolve(connection);
+        resolve({ response, connection });
       });
       attempt.once('response', (response) => {
         response.resume();
-        reject(
-          new Error(
-            `${masterUrl} returned HTTP ${response.statusCode}, so it is not the leading master of local Mesos`,
-          ),
-        );
+        resolve({ response, connection: null });
       });
       attempt.on('error', reject);
       attempt.end();

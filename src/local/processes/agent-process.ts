@@ -17,6 +17,8 @@ import { createAlarm } from './wake-timer.ts';
 export interface AgentProcessOptions extends Omit<ProcessContainerRuntimeOptions, 'onEvent'> {
   readonly description: AgentDescription;
   readonly leader: LeaderWatch;
+  /** If set, the agent obeys only a master that knows this secret. */
+  readonly secret?: string | undefined;
   /** Enables the `volume/sandbox_path` isolator. */
   readonly sandboxPathVolumes: boolean;
   readonly random: Random;

@@ -21,6 +21,8 @@ export interface MasterProcessOptions {
   readonly agentReregisterTimeoutMs?: number;
   /** By default, authentication is disabled. */
   readonly authentication?: MasterAuthentication;
+  /** If set, only agents that know this secret can register. */
+  readonly agentSecret?: string | undefined;
   /** By default, all actions are allowed. */
   readonly authorize?: Authorizer;
   readonly acls?: Acls;
@@ -52,9 +54,9 @@ export interface MasterProcess {
  * {@link LocalMesosError} whose code is `not-loopback` or `port-in-use`.
  */
 export async function startMaster(options: MasterProcessOptions): Promise<MasterProcess> {
-  const { clock, logger, candidacy, ip = '127.0.0.1' } = options;
+  const { clock, logger, candidacy, agentSecret, ip = '127.0.0.1' } = options;
   assertLoopback(ip);
-  const server = createMasterServer({ logger, onInput: handle, acceptsAgents: isLeading });
+  const server = createMasterServer({ logger, onInput: handle, acceptsAgents: isLeading, agentSecret });
   const port = await server.listen(ip, options.port);
   const url = `http://${ip}:${port}`;
   const now = () => ({ monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() });

@@ -5,6 +5,14 @@ import type { MasterInput, MasterOutput } from '../master/state/master-io.ts';
 import { createJsonLineReader, toJsonLine } from '../messages/json-lines.ts';
 import type { AgentToMaster } from '../messages/messages.ts';
 import { LINK_PATH, LINK_PROTOCOL } from './agent-link.ts';
+import {
+  CHALLENGE_HEADER,
+  createNonce,
+  hasProofOf,
+  NONCE_HEADER,
+  PROOF_HEADER,
+  proofOf,
+} from './link-proof.ts';
 import { LocalMesosError } from './local-error.ts';
 
 const BODY_BYTES_MAX = 64 * 1024 * 1024;
@@ -15,6 +23,7 @@ export interface MasterServerOptions {
   readonly logger: Logger;
   readonly onInput: (input: MasterInput) => void;
   readonly acceptsAgents: () => boolean;
+  readonly agentSecret: string | undefined;
 }
 
 /** A master's HTTP server, which also accepts agent connections. */
@@ -30,6 +39,7 @@ export interface MasterServer {
 export function createMasterServer(options: MasterServerOptions): MasterServer {
   const exchanges = new Map<string, ServerResponse>();
   const links = new Map<string, Duplex>();
+  const challenge = createNonce();
   let names = 0;
   const server = createServer((request, response) => {
     names += 1;
@@ -39,7 +49,7 @@ export function createMasterServer(options: MasterServerOptions): MasterServer {
   });
   server.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Buffer) => {
     names += 1;
-    acceptLink(`link-${names}`, request, socket, { ...options, links });
+    acceptLink(`link-${names}`, request, socket, { ...options, links, challenge });
     if (head.length > 0) socket.unshift(head);
   });
   return {
@@ -148,13 +158,14 @@ function respond(
 
 interface Links extends MasterServerOptions {
   readonly links: Map<string, Duplex>;
+  readonly challenge: string;
 }
 
 function acceptLink(
   link: string,
   request: IncomingMessage,
   socket: Duplex,
-  { links, logger, onInput, acceptsAgents }: Links,
+  { links, logger, onInput, acceptsAgents, agentSecret, challenge }: Links,
 ): void {
   socket.on('error', () => socket.destroy());
   if (!acceptsAgents()) {
@@ -165,9 +176,18 @@ function acceptLink(
     socket.end('HTTP/1.1 404 Not Found\r\nconnection: close\r\n\r\n');
     return;
   }
+
+  const nonce = String(request.headers[NONCE_HEADER]);
+  const handshake = agentSecret === undefined ? null : { secret: agentSecret, challenge, nonce };
+  if (handshake !== null && !hasProofOf('agent', handshake, request.headers)) {
+    socket.end(`HTTP/1.1 401 Unauthorized\r\n${CHALLENGE_HEADER}: ${challenge}\r\nconnection: close\r\n\r\n`);
+    return;
+  }
+
+  const proof = handshake === null ? '' : `${PROOF_HEADER}: ${proofOf('master', handshake)}\r\n`;
   links.set(link, socket);
   socket.write(
-    `HTTP/1.1 101 Switching Protocols\r\nconnection: Upgrade\r\nupgrade: ${LINK_PROTOCOL}\r\n\r\n`,
+    `HTTP/1.1 101 Switching Protocols\r\nconnection: Upgrade\r\nupgrade: ${LINK_PROTOCOL}\r\n${proof}\r\n`,
   );
   const read = createJsonLineReader((value) => {
     if (!isAgentMessage(value)) throw new RangeError('not a valid agent message');

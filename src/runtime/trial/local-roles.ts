@@ -5,7 +5,7 @@ import type { ZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { createAuthorizer } from '../../local/master/access/acls.ts';
 import type { Realm } from '../../local/master/access/authentication.ts';
 import type { AgentDescription } from '../../local/messages/messages.ts';
-import { authenticatorFrom, readAcls } from '../../local/processes/access-files.ts';
+import { authenticatorFrom, readAcls, readAgentSecret } from '../../local/processes/access-files.ts';
 import { startAgent } from '../../local/processes/agent-process.ts';
 import { createFixedLeader } from '../../local/processes/leadership.ts';
 import { LocalMesosError } from '../../local/processes/local-error.ts';
@@ -47,6 +47,7 @@ export interface LocalMasterAccess {
   /** The HTTP realms that require authentication. */
   readonly realms: readonly Realm[];
   readonly aclsFile: string | null;
+  readonly agentSecretFile: string | null;
 }
 
 /** Runs `etcd-mesos local master`. It exits on SIGTERM or SIGINT, or when it loses leadership. */
@@ -68,7 +69,7 @@ export async function runLocalMaster(options: LocalMasterOptions): Promise<void>
   process.exit(exitCode);
 }
 
-function accessOf({ credentialsFile, tokensFile, realms, aclsFile }: LocalMasterAccess) {
+function accessOf({ credentialsFile, tokensFile, realms, aclsFile, agentSecretFile }: LocalMasterAccess) {
   const authenticate = authenticatorFrom({ credentials: credentialsFile, tokens: tokensFile });
   const acls = aclsFile === null ? null : readAcls(aclsFile);
   return {
@@ -77,6 +78,7 @@ function accessOf({ credentialsFile, tokensFile, realms, aclsFile }: LocalMaster
       ? {}
       : { authentication: { authenticate: authenticate ?? (() => null), realms: new Set(realms) } }),
     ...(acls && { acls, authorize: createAuthorizer(acls) }),
+    ...(agentSecretFile !== null && { agentSecret: readAgentSecret(agentSecretFile) }),
   };
 }
 
@@ -100,6 +102,8 @@ export interface LocalAgentOptions {
   readonly workDirectory: string;
   /** The master's URL, or the ZooKeeper URL for discovering the leading master. */
   readonly master: string | ZooKeeperUrl;
+  /** The file with the secret that the agent shares with its master. */
+  readonly secretFile: string | null;
   readonly logLevel: LogLevel;
 }
 
@@ -118,7 +122,7 @@ const AGENT_SESSION_MS = 10_000;
  * them down on SIGUSR1.
  */
 export async function runLocalAgent(options: LocalAgentOptions): Promise<void> {
-  const { master } = options;
+  const { master, secretFile } = options;
   const logger = createLogger({ level: options.logLevel });
   await makeWorkDirectory(options.workDirectory);
   const agent = startAgent({
@@ -127,6 +131,7 @@ export async function runLocalAgent(options: LocalAgentOptions): Promise<void> {
       typeof master === 'string'
         ? createFixedLeader(master)
         : createLocalLeaderWatch(electionOptions(master, AGENT_SESSION_MS, logger)),
+    secret: secretFile === null ? undefined : readAgentSecret(secretFile),
     sandboxPathVolumes: options.sandboxPathVolumes,
     workDirectory: resolve(options.workDirectory),
     executorCommand: [...thisProgram(), 'local', 'executor'],

@@ -9,6 +9,7 @@ import {
 import { createHttpTransport } from '../http/http-transport.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
+import { listeningUrls } from '../machine/listening-urls.ts';
 import { createSystemRandom } from '../machine/random.ts';
 
 /**
@@ -28,6 +29,7 @@ export async function startLocalCluster(
     random: createSystemRandom(),
     ids: createSystemIds(),
     http,
+    listeningUrls,
   }).catch(async (error: unknown) => {
     await http.close();
     throw error;

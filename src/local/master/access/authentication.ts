@@ -1,8 +1,11 @@
 /** Returns the principal for an `Authorization` header, or `null` if the credentials are invalid. */
 export type Authenticator = (authorization: string) => string | null;
 
-/** A group of master endpoints for which authentication can be enabled. */
-export type Realm = 'scheduler' | 'readonly' | 'readwrite';
+/**
+ * A group of master endpoints for which authentication can be enabled. `changes` is the part of `readwrite` that changes
+ * something, which Apache Mesos cannot tell apart.
+ */
+export type Realm = 'scheduler' | 'readonly' | 'readwrite' | 'changes';
 
 export interface MasterAuthentication {
   readonly authenticate: Authenticator;

@@ -5,7 +5,7 @@ import { differingPrincipal, type ParsedCall, parseSchedulerCall } from '../fram
 import type { MasterInput } from '../state/master-io.ts';
 import type { Framework, Master } from '../state/master-state.ts';
 import { MESOS_BUILD } from '../state/mesos-build.ts';
-import { answerOperator } from './operator-calls.ts';
+import { answerOperator, isView } from './operator-calls.ts';
 import { showFlags, showRoles, showSlaves, showState, showTasks } from './state-endpoints.ts';
 
 type Request = Extract<MasterInput, { kind: 'request' }>;
@@ -43,7 +43,7 @@ function route(master: Master, request: Request): Reply | Streaming {
     case '/api/v1/scheduler':
       return withJson(request, (body) => answerScheduler(master, request, body, principal));
     case '/api/v1':
-      return withJson(request, (body) => answerOperatorCall(master, body, principal));
+      return withJson(request, (body) => answerOperatorCall(master, request, body, principal));
     case '/state':
       return json(showState(master, principal));
     case '/slaves':
@@ -152,8 +152,17 @@ function answerCall(
   return done(202);
 }
 
-function answerOperatorCall(master: Master, call: unknown, principal: string | null): Reply {
-  const reply = answerOperator(master, call, principal);
+function answerOperatorCall(
+  master: Master,
+  request: Request,
+  call: unknown,
+  principal: string | null,
+): Reply {
+  const realm = isView(call) ? null : 'changes';
+  const sender = principalOf(master.config.authentication, realm, request.headers['authorization']);
+  if (sender === 'refused') return unauthorized(realm);
+
+  const reply = answerOperator(master, call, sender.principal ?? principal);
   switch (reply.kind) {
     case 'json':
       return json(reply.body);

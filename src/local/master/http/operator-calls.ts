@@ -40,6 +40,12 @@ export function answerOperator(master: Master, call: unknown, principal: string 
   return handler(master, fields[field], principal);
 }
 
+/** Whether an operator call only reads. */
+export function isView(call: unknown): boolean {
+  const type = (call as { readonly type?: unknown } | null)?.type;
+  return typeof type === 'string' && Object.hasOwn(VIEWS, type);
+}
+
 const VIEWS: Readonly<Record<string, (master: Master, principal: string | null) => object>> = {
   GET_HEALTH: () => ({ healthy: true }),
   GET_VERSION: () => ({ version_info: MESOS_BUILD }),
