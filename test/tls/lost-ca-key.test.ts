@@ -40,6 +40,24 @@ test('a damaged key is not replaced, and a copy of it helps without a restart', 
   await expectAccepted(await trial.issue('alice'), trial.record().seats);
 });
 
+// This is why a member's key is on its volume: nothing could sign a key that a new task has made (rule H1).
+test('after a power cut, the members serve their clients although the key is lost', async (context) => {
+  const trial = await startClosedCluster(context);
+  const client = await trial.issue('alice');
+  const { seats } = trial.record();
+  const agents = [...trial.mesos.agents.keys()];
+  await trial.scheduler().kill();
+  await Promise.all(agents.map((agent) => trial.mesos.killHost(agent)));
+  for (const file of keyFilesOf(trial)) rmSync(file);
+
+  await Promise.all(agents.map((agent) => trial.mesos.restartAgent(agent)));
+  trial.start();
+
+  await until('a warning', PHASE_MS_MAX, async () => await warningOf(trial));
+  await expectAccepted(client, seats);
+  expect(keyFilesOf(trial)).toEqual([]);
+});
+
 test.for(['alone', 'with the record', 'with the record and the order key'])(
   'the key is lost %s',
   async (how, context) => {
