@@ -10,7 +10,8 @@ services:
       context: .
       dockerfile: docker/Dockerfile
       args: [BASE_IMAGE, GOPROXY]
-    # Only the gateway and the API listen beyond the container's loopback. Mesos must not, because it runs any command.
+    # Only the gateway and the API listen beyond the container's loopback. A new cluster requires TLS, and its
+    # archive is encrypted. The keys are in /var/lib/etcd-mesos/trial/keys.
     command:
       - local
       - up

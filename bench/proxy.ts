@@ -32,6 +32,7 @@ export const proxy: Benchmark = async (repeats, note) => {
     size: 1,
     agents: 1,
     port: 0,
+    isBare: true,
     schedulerArgs: ['--mem=900', '--disk=4000', '--quota-backend-bytes=512MiB'],
   };
   const trial = await startLocalTrial(options, signal, startMesos);

@@ -1,12 +1,14 @@
 import { randomUUID } from 'node:crypto';
 import path from 'node:path';
 import type { Logger } from '../../src/base/ports.ts';
+import { basicHeaders } from '../../src/mesos/credentials.ts';
 import { createFixedMasterSource } from '../../src/mesos/master-source.ts';
 import { type ConnectionEvent, SchedulerConnection } from '../../src/mesos/scheduler-connection.ts';
 import type { Call, Offer, ReceivedTaskStatus, TaskInfo } from '../../src/mesos/wire.ts';
 import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { createSystemClock } from '../../src/runtime/machine/clock.ts';
 import { createSystemRandom } from '../../src/runtime/machine/random.ts';
+import type { MesosLogin } from '../../src/runtime/trial/local-up.ts';
 import { IMAGE } from './image.ts';
 import { HUB_ADDRESS, hostOf } from './machine.ts';
 
@@ -34,6 +36,8 @@ export interface App {
 
 export interface MarathonOptions {
   readonly masterUrl: string;
+  /** For a master that requires frameworks to authenticate. */
+  readonly login?: MesosLogin;
   /** Returns the file for the last part of a URI, or `null` if the task finds that program on the machine. */
   readonly programs: (name: string) => string | null;
   /** The directory that make-secrets.sh has written. */
@@ -99,7 +103,7 @@ export function startMarathon(options: MarathonOptions): Marathon {
     launch?.started.reject(new Error(`${task_id.value} did not start: ${state} ${message}`));
     launch?.ended.resolve(status);
   };
-  const { connection, close } = subscribe(options.masterUrl, (received) => {
+  const { connection, close } = subscribe(options, (received) => {
     if (received.kind !== 'event') return;
     if (received.event.type === 'OFFERS') received.event.offers.offers.forEach(onOffer);
     if (received.event.type === 'UPDATE') onStatus(received.event.update.status);
@@ -128,7 +132,7 @@ export function startMarathon(options: MarathonOptions): Marathon {
   };
 }
 
-function subscribe(masterUrl: string, onEvent: (event: ConnectionEvent) => void) {
+function subscribe({ masterUrl, login }: MarathonOptions, onEvent: (event: ConnectionEvent) => void) {
   const transport = createHttpTransport();
   const capabilities = ['MULTI_ROLE', 'RESERVATION_REFINEMENT', 'PARTITION_AWARE', 'TASK_KILLING_STATE'];
   const connection = new SchedulerConnection({
@@ -137,7 +141,9 @@ function subscribe(masterUrl: string, onEvent: (event: ConnectionEvent) => void)
     random: createSystemRandom(),
     log: QUIET,
     masters: createFixedMasterSource(masterUrl),
+    ...(login && { masterHeaders: basicHeaders(login.principal, login.secret) }),
     frameworkInfo: () => ({
+      ...(login && { principal: login.principal }),
       user: 'root',
       name: 'marathon',
       roles: ['*'],

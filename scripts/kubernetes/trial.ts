@@ -7,9 +7,11 @@ import { pipeline } from 'node:stream';
 import { promisify } from 'node:util';
 import { CodedError } from '../../src/base/errors.ts';
 import { quote } from '../../src/base/shell-quote.ts';
+import { needsCertificate } from '../../src/runtime/http/operator-credentials.ts';
 import { createSystemClock } from '../../src/runtime/machine/clock.ts';
 import { type LocalTrial, startLocalTrial } from '../../src/runtime/trial/local-up.ts';
 import { startLocalCluster } from '../../src/runtime/trial/start-local-cluster.ts';
+import { createSecret } from '../../src/runtime/trial/trial-settings.ts';
 import { downloadsFrom, renderKubernetes, renderKubernetesNode } from '../package/kubernetes-app.ts';
 import { CONTROL_PLANE_SCRIPT, NODE_SCRIPT, SECRETS_SCRIPT } from '../package/kubernetes-files.ts';
 import { IMAGE, makeImages, SERVE } from './image.ts';
@@ -44,6 +46,7 @@ spec:
   containers: [{ name: web, image: "${IMAGE}", command: ${JSON.stringify(SERVE)} }]
 `;
 
+const proxyToken = createSecret();
 const run = promisify(execFile);
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 const clock = createSystemClock();
@@ -69,7 +72,7 @@ async function runTrial(settings: TrialSettings, port: Server): Promise<void> {
   const environment = { ...process.env };
   process.env['TMPDIR'] = settings.temporary;
   const trial = await startLocalTrial(
-    { ...settings, environment, directory: null, size: 3, agents: 4, port: 0 },
+    { ...settings, environment, proxyToken, directory: null, size: 3, agents: 4, port: 0 },
     stop.signal,
     (mesos) => startLocalCluster({ ...mesos, agents: [...mesos.agents, CONTROL_PLANE, ...NODES], program }),
   );
@@ -95,6 +98,7 @@ async function runKubernetes(trial: LocalTrial, settings: TrialSettings, port: S
       ...args,
     ]);
   await run(SECRETS_SCRIPT, [at('secrets')]);
+  writeFileSync(at('secrets/etcd.token'), proxyToken, { mode: 0o600 });
   await kubectl(
     'config',
     'set-cluster',
@@ -110,6 +114,7 @@ async function runKubernetes(trial: LocalTrial, settings: TrialSettings, port: S
   ]);
   const marathon = startMarathon({
     masterUrl: trial.cluster.masterUrl,
+    login: trial.mesosLogin,
     programs: (name) => files.get(name) ?? path.join(settings.programs, name),
     secrets: at('secrets'),
     image: at('busybox.tar'),
@@ -118,7 +123,11 @@ async function runKubernetes(trial: LocalTrial, settings: TrialSettings, port: S
 
   say('starting the control plane and the nodes');
   const downloads = downloadsFrom(settings.programs);
-  const controlPlane = renderKubernetes({ mesos: { master: trial.cluster.masterAddress } }, downloads);
+  const { tls } = await trial.api.view();
+  const controlPlane = renderKubernetes(
+    { kubernetes: { 'etcd-tls': needsCertificate(tls) }, mesos: { master: trial.cluster.masterAddress } },
+    downloads,
+  );
   const node = renderKubernetesNode(
     {
       node: { cpus: 1, mem: 1024 },

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { etcd3For } from '../../src/runtime/drills/etcd3-client.ts';
 import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.ts';
 import { freePorts, until } from '../wait.ts';
 import { docker, dockerSucceeds } from './docker-command.ts';
@@ -12,6 +12,7 @@ const missing =
 if (missing !== null) console.log(`skipped: ${missing}`);
 
 const WAIT_MS_MAX = 120_000;
+const KEYS = 'trial/keys';
 const [clientPort, apiPort] = await freePorts(2);
 const environment = {
   COMPOSE_PROJECT_NAME: `etcd-mesos-test-${randomUUID()}`,
@@ -33,7 +34,9 @@ async function healthyMembers(): Promise<readonly (string | null)[]> {
 }
 
 async function readFromHost(key: string): Promise<string | null> {
-  const client = new Etcd3({ hosts: `127.0.0.1:${clientPort}` });
+  const read = async (file: string): Promise<Buffer> => Buffer.from(await exec('cat', `${KEYS}/${file}`));
+  const tls = { ca: await read('ca.pem'), cert: await read('trial.crt'), key: await read('trial.key') };
+  const client = etcd3For({ url: `https://127.0.0.1:${clientPort}`, tls, user: null });
   return await client
     .get(key)
     .string()
@@ -43,7 +46,8 @@ async function readFromHost(key: string): Promise<string | null> {
 describe.skipIf(missing !== null)('docker compose up', () => {
   beforeAll(async () => {
     await compose('up', '--wait', '--no-build');
-    await exec('etcdctl', 'put', 'greeting', 'hello');
+    const files = [`--cacert=${KEYS}/ca.pem`, `--cert=${KEYS}/trial.crt`, `--key=${KEYS}/trial.key`];
+    await exec('etcdctl', ...files, 'put', 'greeting', 'hello');
   });
   afterAll(async () => {
     await compose('down', '--volumes');
@@ -66,7 +70,13 @@ describe.skipIf(missing !== null)('docker compose up', () => {
 
   it('restores a data directory from its archive', async () => {
     await exec('etcd-mesos', 'backup', 'now');
-    await exec('etcd-mesos', 'restore', '--archive=archive', '--data-dir=restored');
+    await exec(
+      'etcd-mesos',
+      'restore',
+      '--archive=archive',
+      `--key-file=${KEYS}/archive.key`,
+      '--data-dir=restored',
+    );
     expect(await exec('grep', '-c', 'greeting', 'restored/member/snap/db')).not.toBe('0');
   });
 

@@ -8,10 +8,14 @@ import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { LocalCheckReport } from '../../src/drills/check-steps.ts';
 import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.ts';
+import { startLocalTrial } from '../../src/runtime/trial/local-up.ts';
 import { PROGRAM } from '../built-program.ts';
 import { runCli } from '../cli/run-cli.ts';
+import { statusOfAgentLink } from '../local/agent-link-status.ts';
+import { startMesos } from '../mesos-under-test.ts';
 import { skipWithout } from '../needs.ts';
 import { openSmallDisk } from '../small-disk.ts';
+import { freePorts } from '../wait.ts';
 import { processesIn } from './processes.ts';
 
 const run = promisify(execFile);
@@ -111,11 +115,8 @@ describe('etcd-mesos local up', () => {
     const trial = startLocalUp();
     await waitFor('the cluster', trial, () => clientUrls(trial.output()).length === 3);
     const [first = '', , third = ''] = clientUrls(trial.output());
-    await run('etcdctl', [`--endpoints=${first}`, 'put', 'greeting', 'hello'], { env: etcdctlEnvironment() });
-    const read = await run('etcdctl', [`--endpoints=${third}`, 'get', 'greeting'], {
-      env: etcdctlEnvironment(),
-    });
-    expect(read.stdout).toBe('greeting\nhello\n');
+    await shell(printedPut(trial));
+    expect(await shell(printedGet(trial).replace(first, third))).toBe('greeting\nhello\n');
 
     const api = apiUrl(trial.output());
     const status = await runCli(['status', '--scheduler', api]);
@@ -150,6 +151,53 @@ describe('etcd-mesos local up', () => {
     expect(await stop(next.child)).toBe(0);
     expect(processesIn(directory)).toEqual([]);
     expect(existsSync(path.join(directory, 'scheduler.log'))).toBe(true);
+  });
+
+  test('admits no stranger, encrypts its archive, and reopens with the same certificate', async (context) => {
+    skipWithout(context, 'etcdctl');
+    const gateway = `--gateway=127.0.0.1:${(await freePorts(1))[0]}`;
+    const trial = await startOneMember(gateway, '--', '--framework-name=own/name');
+    await shell(printedPut(trial));
+    await expect(shell(printedGet(trial).replace(/--cert=.* get/, 'get'))).rejects.toThrow();
+
+    const api = createSchedulerClient(apiUrl(trial.output()));
+    const { master } = (await api.view()).mesos;
+    const statusOf = async (route: string, type: string): Promise<number> => {
+      const headers = { 'content-type': 'application/json' };
+      return (await fetch(`${master}${route}`, { method: 'POST', headers, body: JSON.stringify({ type }) }))
+        .status;
+    };
+    expect(await statusOf('/api/v1/scheduler', 'SUBSCRIBE')).toBe(401);
+    expect(await statusOf('/api/v1', 'TEARDOWN')).toBe(401);
+    expect(await statusOf('/api/v1', 'GET_TASKS')).toBe(200);
+    expect(await statusOfAgentLink(master ?? '')).toBe(401);
+
+    await waitFor('a backup', trial, async () => (await api.view()).archive?.lastFull != null);
+    const list = ['backup', 'list', '--archive', path.join(directory, 'archive')];
+    expect((await runCli(list)).stderr).toContain('--key-file');
+    expect((await runCli([...list, '--key-file', path.join(directory, 'keys/archive.key')])).code).toBe(0);
+
+    await stop(trial.child);
+    const next = await startOneMember(gateway, '--', '--framework-name=own/name');
+    expect(await shell(printedGet(next))).toBe('greeting\nhello\n');
+    expect((await createSchedulerClient(apiUrl(next.output())).view()).tls?.issued).toHaveLength(1);
+  });
+
+  test('opens a directory without TLS as it is, and says that it is open', async (context) => {
+    skipWithout(context, 'etcdctl');
+    const options = { directory, keep: true, size: 1, agents: 1, port: 0, schedulerArgs: [], isBare: true };
+    const bare = await startLocalTrial(options, context.signal, startMesos);
+    try {
+      await bare.follow(({ health }) => health.state === 'healthy', context.signal);
+      await shell(`etcdctl --endpoints=${(await bare.api.view()).endpoints.client.join()} put greeting old`);
+    } finally {
+      await bare.close();
+    }
+
+    const trial = await startOneMember();
+
+    expect(trial.stdout()).toContain('Without TLS, anyone');
+    expect(await shell(printedGet(trial))).toBe('greeting\nold\n');
   });
 
   test('reports which resource is insufficient on every agent, and how much is missing', async () => {
@@ -233,8 +281,17 @@ describe('etcd-mesos local up', () => {
   });
 });
 
-function etcdctlEnvironment(): NodeJS.ProcessEnv {
-  return { ...process.env, ETCDCTL_API: '3' };
+async function shell(command: string): Promise<string> {
+  return (await run('sh', ['-c', command], { env: { ...process.env, ETCDCTL_API: '3' } })).stdout;
+}
+
+const printedPut = (trial: RunningLocalUp): string => /^ {2}etcdctl .*/m.exec(trial.stdout())?.[0] ?? 'false';
+const printedGet = (trial: RunningLocalUp): string => printedPut(trial).replace(/put (\w+) \w+$/, 'get $1');
+
+async function startOneMember(...args: readonly string[]): Promise<RunningLocalUp> {
+  const trial = startLocalUp('--size=1', '--agents=1', ...args);
+  await waitFor('the cluster', trial, () => trial.stdout().includes('Ctrl-C stops'));
+  return trial;
 }
 
 const logLines = (): Record<string, unknown>[] =>

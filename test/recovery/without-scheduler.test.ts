@@ -31,6 +31,7 @@ describe.skipIf(lacks('etcd', 'etcdctl'))('without a scheduler', () => {
         size: 1,
         agents: 1,
         port: 0,
+        isBare: true,
         schedulerArgs: ['--archive', archive],
       },
       never,

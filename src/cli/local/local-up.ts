@@ -1,8 +1,11 @@
 import { isIPv4 } from 'node:net';
 import { type Command, InvalidArgumentError } from 'commander';
+import { withTls } from '../../base/http-address.ts';
+import { quote } from '../../base/shell-quote.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { ClientGateway, GatewayAddress } from '../../runtime/trial/client-gateway.ts';
 import type { LocalTrial } from '../../runtime/trial/local-up.ts';
+import type { ClientAccess } from '../../runtime/trial/trial-client.ts';
 import { paintFor } from '../common/colours.ts';
 import { integerParser, parseClusterSize, parsePath } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
@@ -121,17 +124,23 @@ async function show(
   signal: AbortSignal,
 ): Promise<void> {
   const { createLiveScreen } = await import('./live-screen.ts');
+  const { createClientKeeper } = await import('../../runtime/trial/trial-client.ts');
   const screen = createLiveScreen(process.stdout, paintFor(process.stdout, process.env));
   screen.note(`starting in ${trial.directory}`);
-  gateway?.follow(trial.apiUrl);
+  const keeper = createClientKeeper(trial);
+  gateway?.follow(trial.apiUrl, () => keeper.current()?.identity ?? null);
   let shownEndpoints = '';
   await trial.follow((view) => {
     screen.show(view);
+    const access = keeper.accessFor(view);
+    if (access === 'pending') return false;
+
     const endpoints = view.endpoints.client.join();
+    const lines = instructions(trial, flags, etcdctlLines(view, gateway, access));
     if (isComplete(view) && endpoints !== shownEndpoints) {
       shownEndpoints = endpoints;
-      screen.ready(instructions(trial, view, flags, gateway));
-    } else if (shownEndpoints !== '') screen.changed(instructions(trial, view, flags, gateway));
+      screen.ready(lines);
+    } else if (shownEndpoints !== '') screen.changed(lines);
     return false;
   }, signal);
   screen.note('stopping all processes');
@@ -140,22 +149,33 @@ async function show(
 const isComplete = (view: PublishedView): boolean =>
   view.health.state === 'healthy' && view.health.healthyVoters >= view.size && view.intent === null;
 
-function instructions(
-  trial: LocalTrial,
+function etcdctlLines(
   view: PublishedView,
-  flags: UpFlags,
   gateway: ClientGateway | null,
+  access: ClientAccess,
 ): readonly string[] {
   const { client } = view.endpoints;
+  const [member] = client;
+  if (member === undefined) return [];
+
+  const heading = [`${view.health.healthyVoters} healthy members at ${client.join(',')}`, ''];
+  const command = (flags: string): string => `  etcdctl ${flags} put greeting hello`;
+  if (access === 'plain') {
+    const warning = '  Without TLS, anyone who reaches this cluster can read and write all keys.';
+    return [...heading, warning, command(`--endpoints=${gateway?.url ?? member}`)];
+  }
+  if (access instanceof Error)
+    return [...heading, `  There is no certificate for etcdctl: ${access.message}`];
+
+  // The members' certificates are for loopback only.
+  const url = gateway?.url.includes('//127.0.0.1:') === true ? gateway.url : member;
+  const { ca, certificate, key } = access.files;
+  const files = `--cacert=${quote(ca)} --cert=${quote(certificate)} --key=${quote(key)}`;
+  return [...heading, command(`--endpoints=${withTls(url)} ${files}`)];
+}
+
+function instructions(trial: LocalTrial, flags: UpFlags, etcdctl: readonly string[]): readonly string[] {
   const isKept = flags.keep === true || flags.dir !== undefined;
-  const etcdctl =
-    client.length === 0
-      ? []
-      : [
-          `${view.health.healthyVoters} healthy members at ${client.join(',')}`,
-          '',
-          `  etcdctl --endpoints=${gateway?.url ?? client[0]} put greeting hello`,
-        ];
   return [
     ...etcdctl,
     `  ${commandLineFor(trial.apiUrl, 'status')}`,

@@ -33,6 +33,8 @@ export interface CopyPlan {
 }
 
 const NAME = 'drill';
+/** Unlike in a trial, nobody else has a reason to read the master's state. */
+const ALL_REALMS = ['scheduler', 'readonly', 'readwrite'] as const;
 const MIB = 1024 ** 2;
 const START_MS = 120_000;
 /** A slow disk copies the data to every member at this rate. */
@@ -53,12 +55,11 @@ export async function startCopyCluster(plan: CopyPlan, signal: AbortSignal): Pro
       size,
       agents: size + 1,
       port: 0,
+      isBare: true,
       environment: home.environment,
       member: { mem: 256 + quotaMb, disk: neededDiskMb(null, tuning.quotaBytes) },
       schedulerArgs: [
         `--framework-name=${NAME}`,
-        `--principal=${NAME}`,
-        `--secret-file=${secretFile}`,
         `--api-token-file=${secretFile}`,
         `--tls=${plan.isClosed ? 'required' : 'off'}`,
         `--archive=${archiveDirectory}`,
@@ -70,7 +71,7 @@ export async function startCopyCluster(plan: CopyPlan, signal: AbortSignal): Pro
       ],
     },
     signal,
-    (mesos) => startLocalCluster({ ...mesos, access: { credentials: { [NAME]: secret } } }),
+    (mesos) => startLocalCluster({ ...mesos, access: { ...mesos.access, realms: ALL_REALMS } }),
   );
   const closeTrial = async (): Promise<void> => {
     await trial.close();

@@ -20,7 +20,7 @@ export async function openEtcdAccess(api: SchedulerClient, passwordFile?: string
   const { identity, password } = await operatorCredentials(api, view, passwordFile);
   const { begin: port, release } = await claimPortRange(1, createSystemRandom());
   const gateway = await startClientGateway({ host: '127.0.0.1', port }).finally(release);
-  gateway.follow(view.scheduler.url, identity);
+  gateway.follow(view.scheduler.url, () => identity);
   const access: EtcdAccess = {
     url: `${identity === null ? 'http' : 'https'}://127.0.0.1:${port}`,
     tls: identity && {

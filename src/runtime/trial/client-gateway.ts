@@ -20,14 +20,14 @@ export interface GatewayAddress {
  * replaced.
  */
 export interface ClientGateway {
-  /** The URL for clients on this machine. */
+  /** The plain URL for clients on this machine. TLS passes through the same port. */
   readonly url: string;
   /**
    * Starts forwarding clients to the given scheduler's cluster. Before this call, the gateway closes every incoming
    * connection. Call this only once.
    * @param identity is only for checking closed members. Clients need a certificate of their own.
    */
-  follow(schedulerUrl: string, identity?: ClientIdentity | null): void;
+  follow(schedulerUrl: string, identity?: () => ClientIdentity | null): void;
   /** Stops listening and closes all connections. */
   close(): Promise<void>;
 }
@@ -45,8 +45,8 @@ export async function startClientGateway({ host, port }: GatewayAddress): Promis
   });
   return {
     url: `http://${host === '0.0.0.0' ? '127.0.0.1' : host}:${port}`,
-    follow: (schedulerUrl, identity = null) => {
-      const connector = createConnector({ identity: () => identity });
+    follow: (schedulerUrl, identity = () => null) => {
+      const connector = createConnector({ identity });
       const machine = { ...openProxyMachine(), members: connector.members };
       proxy = createProxy(
         { ...machine, log, zone: null, connectionsMax: CONNECTIONS_MAX, saved: null, save: () => undefined },

@@ -1,15 +1,25 @@
 import { existsSync } from 'node:fs';
-import { rm, writeFile } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import type { LocalCluster, LocalClusterOptions } from '../../local/cluster/local-cluster.ts';
+import type { LocalAccess } from '../../local/cluster/local-masters.ts';
 import { claimPorts, isPortFree } from '../../local/cluster/port-range.ts';
+import { replaceFile } from '../../member/durable-file.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import { roleAndPrincipalOf } from '../../protocol/options/option-defaults.ts';
 import { createSchedulerClient, type SchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { uninstallNoteIn } from '../state/file-state-store.ts';
 import { startLocalCluster } from './start-local-cluster.ts';
 import { openTrialDirectory, type TrialDirectory } from './trial-directory.ts';
 import { startTrialScheduler, type TrialScheduler } from './trial-scheduler.ts';
+import {
+  createSecret,
+  protectionOf,
+  type TrialSettings,
+  typedOptions,
+  writeSettings,
+} from './trial-settings.ts';
 
 export interface LocalUpOptions {
   /** The local cluster's work directory. If `null`, a temporary directory is created. */
@@ -26,12 +36,23 @@ export interface LocalUpOptions {
   readonly environment?: NodeJS.ProcessEnv;
   /** The memory and disk of one member, in MiB. The default suits an empty cluster. */
   readonly member?: { readonly mem: number; readonly disk: number };
+  /** Whether only {@link schedulerArgs} decide on TLS and backups. Mesos admits no stranger in either case. */
+  readonly isBare?: boolean;
+  /** A token with which proxies get their certificates. */
+  readonly proxyToken?: string;
+}
+
+export interface MesosLogin {
+  readonly principal: string;
+  readonly secret: string;
 }
 
 /** A trial cluster, which consists of a local Mesos and a scheduler. */
 export interface LocalTrial {
   readonly cluster: LocalCluster;
   readonly directory: string;
+  /** With this, another framework can register with the master. */
+  readonly mesosLogin: MesosLogin;
   readonly api: SchedulerClient;
   /** `http://127.0.0.1:<port>` */
   readonly apiUrl: string;
@@ -62,9 +83,12 @@ const MEMBERS_PER_AGENT = 4;
 export async function startLocalTrial(
   options: LocalUpOptions,
   signal: AbortSignal,
-  startMesos: (options: LocalClusterOptions) => Promise<LocalCluster> = startLocalCluster,
+  startMesos: (
+    options: LocalClusterOptions & { readonly access: LocalAccess },
+  ) => Promise<LocalCluster> = startLocalCluster,
 ): Promise<LocalTrial> {
   const directory = await openTrialDirectory({ ...options, members: options.size });
+  const { mesosLogin, access, settings } = await prepareAccess(directory, options);
   const { environment = process.env } = options;
   const member = { ...MEMBER, ...options.member };
   const agents = Array.from({ length: options.agents }, (_, index) => ({
@@ -77,13 +101,14 @@ export async function startLocalTrial(
   // previous port ranges back.
   const apiPort = options.port ?? DEFAULT_PORT;
   const held = apiPort === 0 || existsSync(directory.configFile) ? null : await claimPorts(apiPort, apiPort);
-  const mesos = { directory: path.join(directory.path, 'mesos'), agents, environment };
+  const mesos = { directory: directory.mesos, agents, access, environment };
   const cluster = await startMesos(mesos).finally(() => held?.release());
   const ended = new AbortController();
   let scheduler: TrialScheduler | null = null;
   let args = options.schedulerArgs;
   const startScheduler = async (port: number): Promise<number> => {
-    await writeConfig(directory, {
+    await writeSettings(directory, {
+      ...settings,
       master: cluster.masterUrl,
       port,
       'cluster-size': options.size,
@@ -105,7 +130,7 @@ export async function startLocalTrial(
   };
   try {
     // Like `start`, this command asks for a cluster, also after an uninstall.
-    await rm(uninstallNoteIn(stateDirIn(directory)), { force: true });
+    await rm(uninstallNoteIn(directory.stateDir), { force: true });
     const port = await startScheduler(options.port ?? ((await isPortFree(DEFAULT_PORT)) ? DEFAULT_PORT : 0));
     const apiUrl = `http://127.0.0.1:${port}`;
     const api = createSchedulerClient(apiUrl);
@@ -130,6 +155,7 @@ export async function startLocalTrial(
     return {
       cluster,
       directory: directory.path,
+      mesosLogin,
       api,
       apiUrl,
       follow,
@@ -143,19 +169,35 @@ export async function startLocalTrial(
   }
 }
 
-const stateDirIn = (directory: TrialDirectory): string => path.join(directory.path, 'state');
-
-/** Writes the defaults to a config file, so that the user's command-line options can override them. */
-async function writeConfig(
+/** Makes the secrets of the local Mesos, which are new at each start, and the scheduler's settings that go with them. */
+async function prepareAccess(
   directory: TrialDirectory,
-  given: Readonly<Record<string, string | number>>,
-): Promise<void> {
-  const settings = {
-    ...given,
-    listen: '127.0.0.1',
-    hostname: '127.0.0.1',
-    artifact: 'checkout',
-    'state-dir': stateDirIn(directory),
+  { schedulerArgs, isBare = false, proxyToken }: LocalUpOptions,
+): Promise<{
+  readonly mesosLogin: MesosLogin;
+  readonly access: LocalAccess;
+  readonly settings: TrialSettings;
+}> {
+  const write = async (name: string, text: string): Promise<string> => {
+    const file = path.join(directory.keys, name);
+    await replaceFile(file, `${text}\n`);
+    return file;
   };
-  await writeFile(directory.configFile, `${JSON.stringify(settings, null, 2)}\n`);
+
+  // The principal is part of the reservations, so the master must accept the one that the scheduler chooses.
+  const typed = typedOptions(schedulerArgs);
+  const mesosLogin = { principal: roleAndPrincipalOf(typed).principal ?? '', secret: createSecret() };
+  const access: LocalAccess = {
+    credentials: { [mesosLogin.principal]: mesosLogin.secret },
+    realms: ['scheduler', 'changes'],
+    agentSecretFile: await write('agent.secret', createSecret()),
+  };
+
+  const settings: TrialSettings = {
+    'secret-file': await write('mesos.secret', mesosLogin.secret),
+    ...(proxyToken !== undefined && { 'api-roles-file': await write('roles', `${proxyToken} proxy proxy`) }),
+    ...(!isBare && (await protectionOf(directory, typed))),
+  };
+
+  return { mesosLogin, access, settings };
 }

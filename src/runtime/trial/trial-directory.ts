@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { access, constants, mkdtemp, rm } from 'node:fs/promises';
+import { access, chmod, constants, lstat, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describeError } from '../../base/errors.ts';
@@ -12,12 +12,18 @@ import { LocalTrialError } from './local-trial-error.ts';
 const MEMBER_BYTES = 150 * 1024 ** 2;
 /** This file identifies the process that is using the directory. */
 const OWNER_FILE = 'trial.json';
+export const KEYS_FOLDER = 'keys';
 
 /** The working directory of a trial cluster, for exclusive use by this process. */
 export interface TrialDirectory {
   readonly path: string;
   /** The path of the scheduler's config file. */
   readonly configFile: string;
+  readonly stateDir: string;
+  /** Only this user can enter these two. The executors' sockets in `mesos` start any command. */
+  readonly keys: string;
+  readonly mesos: string;
+  readonly isTemporary: boolean;
   /** Releases the directory, and removes it if it is temporary. */
   release(): Promise<void>;
 }
@@ -35,10 +41,13 @@ export async function openTrialDirectory(options: {
   const { directory, firstMade } = await findDirectory(options.directory);
   const configFile = path.join(directory, 'scheduler.json');
   const owner = path.join(directory, OWNER_FILE);
+  const keys = path.join(directory, KEYS_FOLDER);
+  const mesos = path.join(directory, 'mesos');
   try {
     // Skip the free space check when reusing a directory, because the members' files already exist.
     if (!existsSync(configFile)) await assertRoomFor(options.members, directory);
     assertUnused(owner, directory);
+    for (const folder of [keys, mesos]) await makePrivate(folder);
   } catch (error) {
     if (firstMade !== null) await removeTree(firstMade);
     throw error;
@@ -48,6 +57,10 @@ export async function openTrialDirectory(options: {
   return {
     path: directory,
     configFile,
+    stateDir: path.join(directory, 'state'),
+    keys,
+    mesos,
+    isTemporary,
     release: async () => {
       if (isTemporary) await removeTree(directory);
       else await rm(owner, { force: true });
@@ -74,6 +87,19 @@ async function findDirectory(
       hint: 'Set --dir to a directory that this user can write to or create.',
     });
   }
+}
+
+/** Another user may have prepared the folder, if `--dir` is in a place such as /tmp. */
+async function makePrivate(folder: string): Promise<void> {
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+
+  if ((await lstat(folder)).uid !== process.getuid?.()) {
+    throw new LocalTrialError('directory-unusable', `${folder} belongs to another user`, {
+      hint: 'Run the trial as that user, or set --dir to another directory.',
+    });
+  }
+
+  await chmod(folder, 0o700);
 }
 
 function assertUnused(ownerFile: string, directory: string): void {
