@@ -30,14 +30,17 @@ test('a server that takes the port while the master starts is not sent the crede
   const failure = master.start().catch((error: unknown) => error);
   await until('the master’s process', 10_000, () => looks > 0);
 
-  let requests = 0;
-  const server = createServer((_request, response) => response.end(String((requests += 1))));
+  const heard: unknown[] = [];
+  const server = createServer(({ headers }, response) => {
+    heard.push(headers);
+    response.end();
+  });
   await once(server.listen(port, '127.0.0.1'), 'listening');
   onTestFinished(() => http.close());
   await expect(master.ask('GET', '/slaves', null)).rejects.toThrow('is not running');
   server.close();
   await master.terminate('SIGKILL');
 
-  expect(requests).toBe(0);
+  expect(heard).toEqual([]);
   expect(await failure).toMatchObject({ code: 'start-failed' });
 });

@@ -83,9 +83,9 @@ const UNSUPPORTED: readonly Unsupported[] = [
       'their registry in a shared directory instead of a replicated log',
   },
   {
-    what: 'Agent authentication, and some ACL actions',
+    what: 'Principals of agents, and some ACL actions',
     answer:
-      'Agents need no credentials. If `--acls` has an unknown action, the master lists the valid actions and exits',
+      'Agents can only share one `--secret-file` with the master. If `--acls` has an unknown action, the master lists the valid actions and exits',
   },
   {
     what: 'Isolation',
