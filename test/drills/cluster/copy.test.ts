@@ -16,6 +16,7 @@ import { expect, onTestFinished, type TestContext, test, vi } from 'vitest';
 import { createSchedulerClient } from '../../../src/runtime/http/scheduler-client.ts';
 import { s3ServerProgram, startS3Server } from '../../contract/archive-store/s3-server.ts';
 import { processesIn } from '../../e2e/processes.ts';
+import { statusOfAgentLink } from '../../local/agent-link-status.ts';
 import { skipUnless, skipWithout } from '../../needs.ts';
 import { expectSameMembers, PHASE_MS_MAX } from '../../production/trial.ts';
 import { openSmallDisk } from '../../small-disk.ts';
@@ -117,6 +118,7 @@ test('a copy takes the cluster’s data, size and tuning, and nothing else of it
   expect(tls).toMatchObject({ servesPlain: false, servesTls: true });
   expect((await fetch(`${url}/v1/backup`, { method: 'POST' })).status).toBe(401);
   expect((await fetch(`${mesos.master}/state`)).status).toBe(401);
+  expect(await statusOfAgentLink(mesos.master ?? '')).toBe(401);
 
   const reports = await command.reports(0);
   expect(reports).toMatchObject([{ place: 'copy', size: 3, data: { keys: KEYS, intact: true } }]);
