@@ -12,6 +12,7 @@ import {
   metricsRoute,
   status,
 } from '../framework/api/api-routes.ts';
+import { tokenFileRoute } from '../framework/api/api-token-file.ts';
 import type { FullRequests } from '../framework/api/full-requests.ts';
 import { FOLLOWER_PATH, type FollowerStatus } from '../protocol/api/follower-status.ts';
 import type { MetricRegistry } from '../protocol/api/metric-series.ts';
@@ -38,6 +39,7 @@ export function createFollowerApi(options: FollowerApiOptions): Hono<ApiEnvironm
     status(FOLLOWER_PATH, 'everything that `backup status` shows', (context) => json(context, view())),
     ...backupRoutes({ view, fulls, standbyObjection: () => objectAsStandby(view()) }),
     metricsRoute(metrics, view),
+    tokenFileRoute(gate),
     auditRoute(auditLog),
   ];
 

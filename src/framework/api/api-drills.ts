@@ -69,14 +69,14 @@ export function drillRoutes(source: DrillSource): readonly ApiRoute[] {
       'the tuning, timeouts and archive location that a drill on a drill cluster goes by',
       withDrills((context, { settings }) => json(context, settings ?? null)),
     ),
-    needingToken(
+    change(
       '/v1/live-drill/open',
       'begin a drill on the running cluster; breaks nothing yet',
       withDrillBody(openDrillSchema, '{"id": "tuesday", "name": "kill-leader"}', (context, body) =>
         submitAndRespond(context, source, { kind: 'drill', verb: 'open', ...body, by: operatorOf(context) }),
       ),
     ),
-    needingToken(
+    change(
       '/v1/live-drill/break',
       'break one member for the open drill',
       withDrillBody(faultRequestSchema, '{"id": "tuesday", "slot": "etcd-1"}', (context, body) =>
@@ -101,12 +101,8 @@ export function drillRoutes(source: DrillSource): readonly ApiRoute[] {
   ];
 }
 
-function needingToken(...route: Parameters<typeof change>): ApiRoute {
-  return { ...change(...route), needsToken: true };
-}
-
 function routine(...route: Parameters<typeof change>): ApiRoute {
-  return { ...needingToken(...route), isRoutine: true };
+  return { ...change(...route), isRoutine: true };
 }
 
 async function showReport(context: ApiContext, drills: Drills): Promise<Response> {

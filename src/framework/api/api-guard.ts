@@ -17,7 +17,7 @@ export interface AccessPolicy {
   readonly tokens: readonly ApiToken[];
   /** `roles`: there is a roles file. `none`: the operator has configured no token. */
   readonly configured: 'none' | 'single' | 'roles';
-  /** The token that a closed scheduler makes if none is configured. It is valid only on this machine. */
+  /** The token that the process makes unless there is a roles file. It is valid only on this machine. */
   readonly generated: { readonly token: ApiToken; readonly file: string } | null;
   /** `closed`: the cluster has TLS although the option is off, as it is while TLS is switched off. */
   readonly tls: Closure | 'required';
@@ -64,8 +64,7 @@ export function roleTeller(gate: Gate): MiddlewareHandler<ApiEnvironment> {
     await next();
     if (context.req.header(ROLE_HEADER) === undefined) return;
     const policy = await gate.policy();
-    const isTrusted = isLoopbackTrusted(policy) && isLocal(context);
-    const role = isTrusted ? 'destroy' : tokenOf(context, policy)?.role;
+    const role = tokenOf(context, policy)?.role;
     if (role !== undefined || undecided(context, policy) === null)
       context.header(ROLE_HEADER, role ?? 'none');
   };
@@ -73,16 +72,14 @@ export function roleTeller(gate: Gate): MiddlewareHandler<ApiEnvironment> {
 
 function refusalOf(
   context: ApiContext,
-  { access, needsToken }: ApiRoute,
+  { access }: ApiRoute,
   policy: AccessPolicy,
   ownUrl: string | null,
 ): Response | null {
   const issuesCertificate = access === 'certificate' || access === 'proxy';
-  const trustsLoopback = isLoopbackTrusted(policy) && !issuesCertificate && needsToken !== true;
-  if (trustsLoopback && isLocal(context)) return null;
   const token = context.get('token');
   if (token === undefined)
-    return undecided(context, policy) ?? withoutValidToken(context, policy, { trustsLoopback, ownUrl });
+    return undecided(context, policy) ?? withoutValidToken(context, policy, ownUrl);
   // The guard sees `status` only on a route that is not a GET, which is a mistake.
   const roles: readonly Role[] = ROLES_FOR[access === 'status' ? 'destroy' : access];
   if (!roles.includes(token.role)) {
@@ -105,34 +102,22 @@ function refusalOf(
 
 /** The answer to a caller without a known token, if the scheduler cannot tell whether it should be let in. */
 export function undecided(context: ApiContext, policy: AccessPolicy): Response | null {
-  const { tls, configured, isUnread, server = 'scheduler' } = policy;
-  if (isUnread === true)
-    return problem(context, 503, `the ${server} cannot read --api-roles-file`, 'Try again in a moment.');
-  if (tls !== 'unknown' || configured === 'roles' || !isLocal(context) || givenToken(context) !== undefined)
-    return null;
-  const message =
-    'the scheduler does not know yet whether the cluster is closed, so this request needs a token';
-  return problem(context, 503, message, 'Use --token-file, or try again in a moment.');
+  const { isUnread, server = 'scheduler' } = policy;
+  if (isUnread !== true) return null;
+
+  return problem(context, 503, `the ${server} cannot read --api-roles-file`, 'Try again in a moment.');
 }
 
-function withoutValidToken(
-  context: ApiContext,
-  policy: AccessPolicy,
-  { trustsLoopback, ownUrl }: { readonly trustsLoopback: boolean; readonly ownUrl: string | null },
-): Response {
+function withoutValidToken(context: ApiContext, policy: AccessPolicy, ownUrl: string | null): Response {
   const { configured, generated, server = 'scheduler' } = policy;
-  const local = trustsLoopback ? `, or ${fromOwnHost(policy, ownUrl)}` : '';
+  const local =
+    generated === null
+      ? ''
+      : `, or ${fromOwnHost(policy, ownUrl)} with the token in ${generated.file}. Without another token, etcd-mesos reads that file by itself if it runs as root or as the ${server}’s user`;
   if (configured === 'none') {
-    const consequence =
-      trustsLoopback || generated !== null
-        ? `so this path is only available from the ${server}’s host`
-        : 'and this path needs one';
-    const withGenerated =
-      generated === null
-        ? ''
-        : `, or ${fromOwnHost(policy, ownUrl)} with the token in ${generated.file}. etcd-mesos reads that file by itself if it runs as the scheduler’s user`;
-    const hint = sentences`Give every ${server} the same ${option('--api-token-file')}${local || withGenerated}.`;
-    return problem(context, 403, `no API token is configured, ${consequence}`, hint);
+    const needed = generated === null ? 'one' : `the token that the ${server} has generated`;
+    const hint = sentences`Give every ${server} the same ${option('--api-token-file')}${local}.`;
+    return problem(context, 403, `no API token is configured, and this path needs ${needed}`, hint);
   }
   context.header('www-authenticate', 'Bearer');
   const error = givenToken(context) === undefined ? 'the API token is needed' : 'the API token is wrong';
@@ -143,13 +128,8 @@ function withoutValidToken(
   return problem(context, 401, error, hint);
 }
 
-/** Every task on the scheduler's host can use loopback, so it grants nothing once TLS or roles separate the users. */
-const isLoopbackTrusted = ({ tls, configured }: AccessPolicy): boolean =>
-  tls === 'open' && configured !== 'roles';
-
-/** Passwords for other systems are also kept from the other tasks on this machine, once there is a token. */
+/** Whether the caller may see passwords for other systems. */
 export function mayReadSecrets(context: ApiContext, policy: AccessPolicy): boolean {
-  if (policy.configured === 'none' && policy.tls === 'open') return isLocal(context);
   return tokenOf(context, policy)?.role === 'destroy' && (policy.tls === 'open' || isPrivate(context));
 }
 
@@ -190,7 +170,7 @@ export function isPrivate({ env, req }: ApiContext): boolean {
  * Whether the request comes directly from a program on this machine. Returns false for proxied requests. Also returns
  * false if a third-party web page sent the request through a local browser, even if the page used DNS rebinding.
  */
-function isLocal(context: ApiContext): boolean {
+export function isLocal(context: ApiContext): boolean {
   if (!isLoopback(context.env.remoteAddress ?? '')) return false;
   const header = (name: string): string | undefined => context.req.header(name);
   if (FORWARDING_HEADERS.some((name) => header(name) !== undefined)) return false;

@@ -10,6 +10,8 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 export interface ApiBindings {
   /** The client's address, or `null` if unknown. A client with an unknown address is treated as remote. */
   readonly remoteAddress: string | null;
+  /** The `HOST:PORT` at which the request arrived. */
+  readonly localAddress?: string;
   /** Whether the request came over TLS. Default: false. */
   readonly isEncrypted?: boolean;
 }
@@ -28,8 +30,6 @@ export interface ApiRoute {
   readonly method: 'get' | 'post' | 'put' | 'delete';
   readonly path: string;
   readonly access: Access;
-  /** Demands a token also where loopback is trusted. Routes that issue certificates always do. */
-  readonly needsToken?: true;
   /** Marks a POST that programs repeat all the time. The audit log treats it like a read. */
   readonly isRoutine?: true;
   readonly about: string;

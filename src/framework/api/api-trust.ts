@@ -31,8 +31,8 @@ export function trustRoute(source: {
       const policy = await gate.policy();
       const token = tokensFor(context, policy).find(({ secret }) => isChallengeOf(secret, challenge));
       if (token === undefined) {
-        const later = policy.isUnread && undecided(context, policy);
-        if (later) return later;
+        const later = undecided(context, policy);
+        if (later !== null) return later;
         gate.audit(auditEntryOf(context, 401), 'stranger');
         const hint = 'Use a token from the scheduler’s --api-token-file or --api-roles-file.';
         return problem(context, 401, 'the API token is wrong', hint);

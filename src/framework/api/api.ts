@@ -34,6 +34,7 @@ import {
 import { scaleRoute } from './api-scale.ts';
 import { type SpaceSource, spaceRoutes } from './api-space.ts';
 import { type TlsSource, tlsRoutes } from './api-tls.ts';
+import { tokenFileRoute } from './api-token-file.ts';
 import { type TrustSource, trustRoute } from './api-trust.ts';
 import { undoRoute } from './api-undo.ts';
 
@@ -81,6 +82,7 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
     ...tlsRoutes(options),
     livenessRoute(options.liveness),
     trustRoute(options),
+    tokenFileRoute(options.gate),
     auditRoute(options.auditLog),
     ...viewRoutes(options),
     ...monitoringRoutes(options),

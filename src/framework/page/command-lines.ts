@@ -34,7 +34,7 @@ export function commandLinesOf(view: PageView, { advice, command }: NextStep): C
   const needsToken = tokenPlaceholder(command, 'none') !== null || command.startsWith('drill run');
   const url = URL.parse(view.scheduler.url);
   if (needsToken && view.hasTokens === false && url !== null) {
-    const where = `No API token is configured, so use the scheduler’s host, ${url.hostname}.`;
+    const where = `No API token is configured, so run this as root or as the scheduler’s user on ${url.hostname}.`;
     url.hostname = url.hostname.startsWith('[') ? '[::1]' : '127.0.0.1';
     return {
       advice: sentences`${where} ${advice}`,

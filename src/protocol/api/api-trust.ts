@@ -46,5 +46,5 @@ export function isSame(given: string, expected: string): boolean {
   return timingSafeEqual(Buffer.from(proofOf('', given)), Buffer.from(proofOf('', expected)));
 }
 
-const proofOf = (token: string, text: string): string =>
+export const proofOf = (token: string, text: string): string =>
   createHmac('sha256', token).update(`etcd-mesos trust\n${text}`).digest('base64url');

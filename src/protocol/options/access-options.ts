@@ -10,7 +10,7 @@ export const ACCESS_OPTIONS = {
     'api-roles-file',
     'api',
     'File with further API tokens, one `TOKEN NAME ROLE` on each line. The roles are read, operate, destroy and proxy. ' +
-      'Changes to the file apply at once. With this file, clients on the same host need a token too.',
+      'Changes to the file apply at once. With this file, no token is generated for root and the service’s user.',
     'there is only one token, which has all rights',
   ),
   apiCertificateFile: credentialFile(

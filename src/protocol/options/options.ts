@@ -219,8 +219,8 @@ export const OPTIONS = {
     group: 'api',
     holds: 'credential',
     kind: pathKind,
-    whenAbsent: 'clients on other machines can only read the status',
-    about: 'File with the API token. Clients on other machines need this token to make changes.',
+    whenAbsent: 'only root and the service’s user, on its host, can do more than read the status',
+    about: 'File with the API token, which allows every change from any machine.',
   }),
   apiToken: option({
     name: 'api-token',

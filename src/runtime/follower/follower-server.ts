@@ -50,7 +50,7 @@ export async function startFollowerServer(
   const address = { listen, port: options.port, tlsOptions: security.tlsOptions };
   const server = await startApiServer(() => app, address, CONNECTIONS_MAX);
   const { port } = server;
-  await security.start(port);
+  await security.start({ port, stateDir: options.stateDir, sandbox: process.env['MESOS_SANDBOX'] });
   log.info('api listens', { address: listen, port, url: urlOf({ host: listen, port }) });
 
   return { port, status, close: () => server.close().finally(() => security.close()) };

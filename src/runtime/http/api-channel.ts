@@ -1,7 +1,7 @@
 import { isLoopback, withTls } from '../../base/http-address.ts';
 import { type HttpTransport, HttpTransportError } from '../../base/ports.ts';
 import { readTrust, TrustError } from './api-trust.ts';
-import { readGeneratedToken } from './generated-token.ts';
+import { findGeneratedToken } from './generated-token.ts';
 import { createHttpTransport } from './http-transport.ts';
 
 /** Where a request to the API goes, and the token that may be sent there. */
@@ -34,16 +34,20 @@ export function directChannel(given: ApiChannel, tokenFile?: string): () => Prom
   };
 
   return async () => {
-    const token = given.token ?? (isLocal ? await readGeneratedToken(Number(url.port)) : null);
-    const asGiven = { ...given, token };
-    if (token === null || (isSecure ? await isTrusted(given) : isLocal)) return asGiven;
+    const { token } = given;
+    if (token === null && isLocal) {
+      const signal = AbortSignal.timeout(TRUST_TIMEOUT_MS);
+      return { ...given, ...(await findGeneratedToken(unverified, given.base, signal)) };
+    }
+
+    if (token === null || (isSecure ? await isTrusted(given) : isLocal)) return given;
     try {
-      return (await vouched(unverified, token)) ?? asGiven;
+      return (await vouched(unverified, token)) ?? given;
     } catch (problem) {
       if (!(problem instanceof TrustError)) throw problem;
       if (problem.code === 'wrong-token' && tokenFile !== undefined)
         problem.message += ` (compare ${tokenFile} with the scheduler’s --api-roles-file or --api-token-file)`;
-      if (problem.code === 'not-offered') return asGiven;
+      if (problem.code === 'not-offered') return given;
       if (isSecure) throw new HttpTransportError('untrusted', problem.message, { cause: problem });
       return { ...given, token: null, problem };
     }

@@ -1,37 +1,62 @@
-import { lstat, mkdir, readFile, rename, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { randomBytes } from 'node:crypto';
+import { constants, open } from 'node:fs/promises';
+import path from 'node:path';
+import { jsonOf, readBody } from '../../base/body.ts';
+import { portOf } from '../../base/http-address.ts';
+import type { HttpTransport } from '../../base/ports.ts';
+import { isSame, PROOF_HEADER } from '../../protocol/api/api-trust.ts';
+import {
+  ownershipProofOf,
+  TOKEN_FILE_PATH,
+  tokenFileNameOf,
+  tokenFileSchema,
+} from '../../protocol/api/generated-token.ts';
 
-/*
- * A closed scheduler without a configured token makes one, and leaves it where only its own user can read it. The token
- * ends with the process, so it is worthless to a program that takes over the port.
+const ANSWER_BYTES_MAX = 16 * 1024;
+const FILE_BYTES_MAX = 256;
+
+/**
+ * Returns the generated token of the service at a loopback URL, and the URL to which alone it may be sent. Returns `null`
+ * if there is none that this user can read. Rejects with an `HttpTransportError`.
  */
+export async function findGeneratedToken(
+  http: HttpTransport,
+  base: string,
+  signal: AbortSignal,
+): Promise<{ readonly base: string; readonly token: string } | null> {
+  const nonce = randomBytes(16).toString('base64url');
+  const request = { url: base + TOKEN_FILE_PATH, headers: { [PROOF_HEADER]: nonce }, signal };
+  const { body } = await http.request({ method: 'GET', ...request });
+  const { text } = await readBody(body, ANSWER_BYTES_MAX);
+  const answer = tokenFileSchema.safeParse(jsonOf(text)).data;
 
-const folder = (): string => join(tmpdir(), `etcd-mesos-tokens-${process.getuid?.() ?? 0}`);
+  // Any program may listen there, so it must not choose freely what is opened.
+  const url = new URL(base);
+  if (answer === undefined || path.basename(answer.file) !== tokenFileNameOf(portOf(url))) return null;
 
-export const generatedTokenFile = (port: number): string => join(folder(), `api-${port}`);
+  const token = await readTokenFile(answer.file);
+  if (token === null) return null;
 
-/** Returns the token of this user's scheduler on this machine, or `null` if there is none. */
-export async function readGeneratedToken(port: number): Promise<string | null> {
+  // Different programs can listen at the two addresses of localhost.
+  const hosts = url.hostname === 'localhost' ? ['127.0.0.1', '[::1]'] : [url.hostname];
+  const proven = hosts
+    .map((host) => `${host}:${portOf(url)}`)
+    .find((address) => isSame(answer.proof, ownershipProofOf(token, nonce, address)));
+  return proven === undefined ? null : { base: `http://${proven}`, token };
+}
+
+/** Follows no link and waits for no pipe. Returns `null` if the file cannot be read. */
+export async function readTokenFile(file: string): Promise<string | null> {
+  const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+  const handle = await open(file, flags).catch(() => null);
+  if (handle === null) return null;
+
   try {
-    await assertPrivate();
-    return (await readFile(generatedTokenFile(port), 'utf8')).trim();
+    const { buffer, bytesRead } = await handle.read(Buffer.alloc(FILE_BYTES_MAX), 0, FILE_BYTES_MAX, 0);
+    return buffer.toString('utf8', 0, bytesRead).trim() || null;
   } catch {
     return null;
+  } finally {
+    await handle.close();
   }
-}
-
-export async function writeGeneratedToken(port: number, token: string): Promise<void> {
-  await mkdir(folder(), { recursive: true, mode: 0o700 });
-  await assertPrivate();
-  const file = generatedTokenFile(port);
-  await writeFile(`${file}.new`, `${token}\n`, { mode: 0o600 });
-  await rename(`${file}.new`, file);
-}
-
-/** Any user can create the folder first, because its name is predictable. */
-async function assertPrivate(): Promise<void> {
-  const stat = await lstat(folder());
-  if (!stat.isDirectory() || stat.uid !== process.getuid?.() || (stat.mode & 0o077) !== 0)
-    throw new Error(`${folder()} is not a private directory of this user`);
 }

@@ -126,7 +126,7 @@ export interface SchedulerClientOptions {
   readonly retryDuringRestart?: boolean;
   /** Comes before the usual advice if the scheduler cannot be reached. */
   readonly absenceAdvice?: Message | undefined;
-  /** The API token. Default: the token that a closed scheduler on this machine has generated, if there is one. */
+  /** The API token. Default: the token that the service has generated, if it is on this machine and this user can read it. */
   readonly token?: string | null;
   /** Where `token` comes from, for messages. */
   readonly tokenFile?: string;

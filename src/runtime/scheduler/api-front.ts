@@ -18,6 +18,7 @@ import { createMetrics } from '../../framework/view/metrics.ts';
 import { type Closure, closureOf } from '../../framework/view/published-tls.ts';
 import { publishedViewOf } from '../../framework/view/published-view.ts';
 import { DIAGNOSTICS_PATH } from '../../protocol/api/diagnostics.ts';
+import { TOKEN_FILE_PATH } from '../../protocol/api/generated-token.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { Installation } from '../../protocol/options/package-app.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
@@ -116,7 +117,7 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
   let api = apiOf();
   // While no scheduler is active, a standby's own log is what a bug report needs.
   const standby = new Hono<ApiEnvironment>()
-    .get(DIAGNOSTICS_PATH, ({ req, env }, next) =>
+    .on('GET', [DIAGNOSTICS_PATH, TOKEN_FILE_PATH], ({ req, env }, next) =>
       liveness().leader === null ? api.fetch(req.raw, env) : next(),
     )
     .route('/', forwarding);
@@ -138,7 +139,6 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
     },
     noteRecord(newest) {
       record = newest;
-      void security.noteRecord();
     },
     endElection() {
       hasElection = false;

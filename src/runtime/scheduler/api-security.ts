@@ -8,18 +8,17 @@ import type { Closure } from '../../framework/view/published-tls.ts';
 import { type ClosableHttpTransport, createHttpTransport } from '../http/http-transport.ts';
 import { type ApiCertificates, type ClusterIdentity, openApiCertificates } from './api-certificates.ts';
 import { openApiTokens } from './api-tokens.ts';
+import type { TokenPlace } from './token-file.ts';
 
 /** The tokens and certificates of the API. They can all change while the scheduler runs. */
 export interface ApiSecurity extends Pick<ApiCertificates, 'tlsOptions' | 'trust'> {
   readonly policy: () => Promise<AccessPolicy>;
   /** A cluster keeps its TLS if the option is forgotten, so the cluster record counts too. */
   followRecord(closure: () => Closure): void;
-  /** The record may show that the cluster is closed, and the next command needs the generated token. Never rejects. */
-  noteRecord(): Promise<void>;
   readonly secureRelay: () => Relay | 'unverifiable' | null;
   warnings(): readonly Finding[];
   /** Begins to follow the files. Call it once the API's port is bound. */
-  start(port: number): Promise<void>;
+  start(place: TokenPlace): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -38,8 +37,6 @@ export async function openApiSecurity(
   const certificates = await openApiCertificates(options, identity, clock);
   const stop = new AbortController();
   let following = Promise.resolve();
-  let apiPort: number | null = null;
-  let generating: Promise<void> | null = null;
   let closure = (): Closure => 'open';
   let logged: readonly string[] = [];
   let peer: { readonly trust: string; readonly transport: ClosableHttpTransport } | null = null;
@@ -50,21 +47,14 @@ export async function openApiSecurity(
   };
   const isClosed = (): boolean => ['closed', 'required'].includes(tlsState());
   const warnings = (): readonly Finding[] => apiWarningsOf(tokens.problems(), certificates.problems());
-  const generateToken = async (): Promise<void> => {
-    if (apiPort === null || !isClosed() || stop.signal.aborted) return;
-    generating ??= tokens.generate(apiPort).finally(() => {
-      generating = null;
-    });
-    await generating;
-  };
-  const refresh = async (): Promise<void> => {
-    await Promise.all([tokens.current(), certificates.refresh(), generateToken()]);
+  const refresh = async (place: TokenPlace): Promise<void> => {
+    await Promise.all([tokens.current(), certificates.refresh(), tokens.generate(place)]);
     const messages = warnings().map(({ message }) => String(message));
     for (const warning of messages) if (!logged.includes(warning)) log.warn('api', { warning });
     logged = messages;
   };
-  const follow = async (): Promise<void> => {
-    for await (const _ of setInterval(REFRESH_MS, null, { signal: stop.signal })) await refresh();
+  const follow = async (place: TokenPlace): Promise<void> => {
+    for await (const _ of setInterval(REFRESH_MS, null, { signal: stop.signal })) await refresh(place);
   };
 
   return {
@@ -75,7 +65,6 @@ export async function openApiSecurity(
     followRecord(known) {
       closure = known;
     },
-    noteRecord: generateToken,
     secureRelay() {
       const options = certificates.peerTrust();
       if (options === null) return isClosed() ? 'unverifiable' : null;
@@ -84,15 +73,14 @@ export async function openApiSecurity(
       if (peer?.trust !== trust) peer = { trust, transport: createHttpTransport(options) };
       return peer.transport.relay;
     },
-    async start(port) {
-      apiPort = port;
-      await refresh();
+    async start(place) {
+      await refresh(place);
       // Only the abort ends the loop, because `refresh` never rejects.
-      following = follow().catch(() => undefined);
+      following = follow(place).catch(() => undefined);
     },
     async close() {
       stop.abort();
-      await Promise.all([following, generating]);
+      await following;
       await Promise.all([tokens.close(), peer?.transport.close()]);
     },
   };

@@ -1,8 +1,10 @@
 import { createServer, type Server } from 'node:http';
+import type { Socket } from 'node:net';
 import { TLSSocket, type TlsOptions } from 'node:tls';
 import { getRequestListener, type HttpBindings } from '@hono/node-server';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { Hono } from 'hono';
+import { hostPort } from '../../base/http-address.ts';
 import type { ApiEnvironment } from '../../framework/api/api-routes.ts';
 import { serveBothSchemes } from '../../member/both-schemes.ts';
 import { limitConnections } from '../../member/connection-limit.ts';
@@ -50,6 +52,7 @@ export async function startApiServer(
     const { incoming, outgoing } = bindings as HttpBindings;
     const response = await app().fetch(request, {
       remoteAddress: incoming.socket.remoteAddress ?? null,
+      localAddress: localAddressOf(incoming.socket),
       isEncrypted: incoming.socket instanceof TLSSocket,
     });
     return (await sendFileResponse(response, outgoing)) ? RESPONSE_ALREADY_SENT : response;
@@ -78,4 +81,9 @@ async function close(server: Server, closeIdle: () => void): Promise<void> {
   const timeout = setTimeout(() => server.closeAllConnections(), CLOSE_TIMEOUT_MS);
   await closed;
   clearTimeout(timeout);
+}
+
+/** A server that listens on both IP versions sees an IPv4 address in the form of IPv6. */
+function localAddressOf({ localAddress = '', localPort = 0 }: Socket): string {
+  return hostPort(localAddress.replace(/^::ffff:/, ''), localPort);
 }

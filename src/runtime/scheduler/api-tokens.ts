@@ -1,19 +1,18 @@
 import { randomBytes } from 'node:crypto';
-import { rm } from 'node:fs/promises';
 import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { AccessPolicy } from '../../framework/api/api-guard.ts';
 import { parseRolesFile, singleToken } from '../../protocol/api/api-tokens.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
-import { generatedTokenFile, readGeneratedToken, writeGeneratedToken } from '../http/generated-token.ts';
 import { readSecret, readSecretText } from '../machine/secret-file.ts';
 import { sharedRead } from '../machine/shared-read.ts';
+import { createTokenFile, type TokenFile, type TokenPlace } from './token-file.ts';
 
 export interface ApiTokens {
   /** Reads the roles file anew. What it had before counts only while a read is slow, and not for long. Never rejects. */
   current(): Promise<Omit<AccessPolicy, 'tls'>>;
-  /** If no token is configured, makes one and keeps its file in place. Never rejects. */
-  generate(port: number): Promise<void>;
+  /** Keeps the generated token's file in place. With a roles file there is none, so every caller has a name. Never rejects. */
+  generate(place: TokenPlace): Promise<void>;
   /** What was wrong at the last attempt. */
   problems(): readonly string[];
   /** Removes the generated token. */
@@ -63,6 +62,7 @@ export async function openApiTokens(
   const read = patientRead(clock, readText);
   const own = singleToken(randomBytes(32).toString('base64url'));
   let generated: AccessPolicy['generated'] = null;
+  let ownFile: TokenFile | null = null;
   let problems: readonly string[] = [];
   let parsed = { text: '', file: parseRolesFile('') };
 
@@ -81,21 +81,23 @@ export async function openApiTokens(
         return { tokens: single, configured, generated, isUnread: true };
       }
     },
-    async generate(port) {
-      if (configured !== 'none' || (await readGeneratedToken(port)) === own.secret) return;
+    async generate(place) {
+      if (configured === 'roles') return;
+
+      ownFile ??= createTokenFile(own.secret, place, clock);
       try {
-        await writeGeneratedToken(port, own.secret);
-        generated = { token: own, file: generatedTokenFile(port) };
+        generated = { token: own, file: await ownFile.keep() };
         problems = [];
       } catch (error) {
-        problems = [
-          `the API needs --api-token-file, because no token can be generated: ${describeError(error)}`,
-        ];
+        // The message names a new folder each time, which would be a new warning each time.
+        const reason = (error as NodeJS.ErrnoException).code ?? describeError(error);
+        const problem = `the API needs --api-token-file, because no token can be written to a file: ${reason}`;
+        problems = configured === 'none' ? [problem] : [];
       }
     },
     problems: () => problems,
     async close() {
-      if (generated !== null) await rm(generated.file, { force: true });
+      await ownFile?.remove();
     },
   };
 }

@@ -120,18 +120,13 @@ function isCausedByStop(error: unknown, signal: AbortSignal): boolean {
 
 async function runWith(
   options: PlacedOptions,
-  {
-    sandbox,
-    ...given
-  }: Pick<
+  given: Pick<
     Parts,
-    'log' | 'recentLog' | 'wrapPorts' | 'installation' | 'deployment' | 'ownKey' | 'mistakes'
-  > & {
-    readonly sandbox: string | undefined;
-  },
+    'log' | 'recentLog' | 'wrapPorts' | 'installation' | 'deployment' | 'ownKey' | 'mistakes' | 'sandbox'
+  >,
   signal: AbortSignal,
 ): Promise<ProcessEnd> {
-  const { log } = given;
+  const { log, sandbox } = given;
   const connectionsMax = fitConnections(API_CONNECTIONS_MAX, readOpenFilesLimit(), log);
   const clock = createSystemClock();
   const fileWatch = await watchNamedFiles(options, clock);
@@ -215,6 +210,7 @@ interface Parts {
   readonly recentLog: RecentLines;
   readonly installation: Installation;
   readonly deployment: Deployment;
+  readonly sandbox: string | undefined;
   /** The order key that the options were written for, if they say so. */
   readonly ownKey: OrderKey | null;
   readonly wrapPorts: NonNullable<SchedulerInputs['wrapPorts']>;
@@ -264,7 +260,7 @@ async function serve(
     parts.connectionsMax,
   );
   try {
-    await security.start(server.port);
+    await security.start({ port: server.port, stateDir: options.stateDir, sandbox: parts.sandbox });
     const baseUrl = urlOf({ host, port: server.port });
     log.info('api listens', { address: listen, port: server.port, url: baseUrl });
     const leadership = state.election?.(baseUrl) ?? null;
