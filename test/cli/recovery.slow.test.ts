@@ -10,10 +10,12 @@ import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
 import type { OperatorCommand } from '../../src/reconcile/commands.ts';
 import { startApiServer } from '../../src/runtime/scheduler/api-server.ts';
 import { PROGRAM } from '../built-program.ts';
-import { apiOf } from '../framework/api/api-fixture.ts';
+import { apiOf, GENERATED } from '../framework/api/api-fixture.ts';
 import { OUTLOOK, RECOVERY_REPORT, viewWith } from '../framework/sample-recovery.ts';
 import { sampleArchive } from '../framework/sample-view.ts';
 import { type CliResult, runCli } from './run-cli.ts';
+
+const OWNER = { ETCD_MESOS_API_TOKEN: GENERATED.token.secret };
 
 /** Runs a command against the real API. Any approval immediately results in `report`. Stdin is left open. */
 async function run(
@@ -37,7 +39,7 @@ async function run(
     { listen: '127.0.0.1', port: 0 },
   );
   onTestFinished(() => server.close());
-  const options = { env: { ETCD_MESOS_SCHEDULER: `127.0.0.1:${server.port}` }, timeout: 60_000 };
+  const options = { env: { ...OWNER, ETCD_MESOS_SCHEDULER: `127.0.0.1:${server.port}` }, timeout: 60_000 };
   return await new Promise((resolve) => {
     const child = execFile(process.execPath, [PROGRAM, ...args.split(' ')], options, (_, stdout, stderr) =>
       resolve({ code: child.exitCode, stdout, stderr, commands }),
@@ -280,7 +282,7 @@ async function moveIn(args: string, hazards: Hazard[], largestKey?: string) {
     { listen: '127.0.0.1', port: 0 },
   );
   onTestFinished(() => server.close());
-  const result = await runCli(['move-in', ...args.split(' '), `--scheduler=127.0.0.1:${server.port}`]);
+  const result = await runCli(['move-in', ...args.split(' '), `--scheduler=127.0.0.1:${server.port}`], OWNER);
   return { ...result, move };
 }
 

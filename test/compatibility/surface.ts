@@ -14,7 +14,7 @@ import { OPTION_KEYS, optionSpec, variableOf } from '../../src/protocol/options/
 import { RETIRED } from '../../src/protocol/options/retired-options.ts';
 import type { PrefixReport } from '../../src/protocol/orders.ts';
 import { exitCodeOf } from '../../src/runtime/exit-code.ts';
-import { gateOf, NO_RECOVERIES } from '../framework/api/api-fixture.ts';
+import { AS_OWNER, gateOf, NO_RECOVERIES } from '../framework/api/api-fixture.ts';
 import { sampleArchive, sampleView } from '../framework/sample-view.ts';
 import { silentLogger } from '../silent-logger.ts';
 
@@ -106,7 +106,7 @@ async function routes(): Promise<string[]> {
   const all = list.routes.map(async ({ method, path }) => {
     const filled = path.replace(/:\w+/g, (parameter) => PARAMETERS[parameter] ?? 'unknown');
     const body = method === 'GET' ? {} : { body: BODIES[path] ?? '' };
-    const response = await api.request(filled, { method, ...body }, loopback);
+    const response = await api.request(filled, { ...AS_OWNER, method, ...body }, loopback);
     const isJson = response.headers.get('content-type')?.startsWith('application/json') === true;
     const found = isJson ? fieldsOf(await response.json()) : [];
     return [

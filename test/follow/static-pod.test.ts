@@ -76,6 +76,13 @@ test('a kubelet runs the static pod beside kubeadm’s etcd, through its own res
     `${STATUS} --json | jq -e '.lastVerification | .proofsCompared > 0 and .problems == []'`,
   );
 
+  // Root finds the token on the pod's state volume, and another user of the host has no right.
+  await operator.run('etcd-mesos backup now --config /etc/etcd-backup');
+  await operator.run('etcd-mesos backup now --scheduler 127.0.0.1:23410');
+  expect(await runInPod(operator, 'etcd-mesos backup now')).toContain('full');
+  const withoutToken = 'curl -s --noproxy 127.0.0.1 -X POST 127.0.0.1:23410/v1/backup';
+  expect(await operator.run(withoutToken)).toContain('/var/lib/etcd-mesos-follower/api-23410.token');
+
   await operator.run(`mv kube-apiserver.yaml ${MANIFESTS}`);
   await awaitReady(operator, true);
   const metrics = `curl -fs --noproxy '*' ${PLACEHOLDER_ADDRESS}:23410/v1/metrics/prometheus`;

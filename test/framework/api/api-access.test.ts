@@ -2,7 +2,7 @@ import { Hono } from 'hono';
 import { describe, expect, test } from 'vitest';
 import { BODY_BYTES_MAX, mountRoutes } from '../../../src/framework/api/api-access.ts';
 import { type ApiEnvironment, type ApiRoute, status } from '../../../src/framework/api/api-routes.ts';
-import { FAR, gateOf, NEAR } from './api-fixture.ts';
+import { AS_OWNER, FAR, gateOf, NEAR } from './api-fixture.ts';
 
 describe('access', () => {
   const routes: readonly ApiRoute[] = [
@@ -43,11 +43,14 @@ describe('access', () => {
     }
   });
 
-  test('requests over loopback need no token', async () => {
+  test('loopback grants nothing, but the generated token is valid there', async () => {
     for (const address of ['127.0.0.1', '127.9.0.1', '::1', '::ffff:127.0.0.1']) {
       for (const token of ['t', null]) {
-        expect((await send(token, DATA, { remoteAddress: address })).status).toBe(200);
-        expect((await send(token, CHANGE, { remoteAddress: address })).status).toBe(200);
+        for (const request of [DATA, CHANGE]) {
+          const from = { remoteAddress: address };
+          expect((await send(token, request, from)).status).toBe(token === null ? 403 : 401);
+          expect((await send(token, request, from, AS_OWNER.headers)).status).toBe(200);
+        }
       }
     }
   });
@@ -97,12 +100,12 @@ describe('access', () => {
       { origin: 'http://evil.example' },
       { origin: 'null' },
     ]) {
-      expect((await send('t', CHANGE, NEAR, headers as Record<string, string>)).status).toBe(401);
+      expect((await send('t', CHANGE, NEAR, { ...AS_OWNER.headers, ...headers } as Record<string, string>)).status).toBe(401);
     }
-    expect((await send('t', CHANGE, NEAR, { origin: 'http://127.0.0.1:1' })).status).toBe(200);
+    expect((await send('t', CHANGE, NEAR, { ...AS_OWNER.headers, origin: 'http://127.0.0.1:1' })).status).toBe(200);
     const app = new Hono<ApiEnvironment>();
     mountRoutes(app, routes, gateOf('t'));
-    const rebound = await app.request('http://evil.example:1/change', { method: 'POST' }, NEAR);
+    const rebound = await app.request('http://evil.example:1/change', { ...AS_OWNER, method: 'POST' }, NEAR);
     expect(rebound.status).toBe(401);
   });
 
@@ -110,7 +113,7 @@ describe('access', () => {
     const app = new Hono<ApiEnvironment>();
     mountRoutes(app, routes, gateOf(null));
     const put = async (sizeBytes: number) =>
-      await app.request('http://localhost/body', { method: 'PUT', body: 'x'.repeat(sizeBytes) }, NEAR);
+      await app.request('http://localhost/body', { ...AS_OWNER, method: 'PUT', body: 'x'.repeat(sizeBytes) }, NEAR);
     expect(await (await put(BODY_BYTES_MAX)).text()).toBe(String(BODY_BYTES_MAX));
     expect((await put(BODY_BYTES_MAX + 1)).status).toBe(413);
   });

@@ -12,6 +12,9 @@ import { silentLogger } from '../../silent-logger.ts';
 
 export const FAR = { remoteAddress: '10.9.9.9' };
 export const NEAR = { remoteAddress: '127.0.0.1' };
+export const GENERATED = { token: singleToken('the-generated-token'), file: '/state/api-1.token' };
+/** Makes a request from {@link NEAR} one of the service's own user. */
+export const AS_OWNER = { headers: { authorization: `Bearer ${GENERATED.token.secret}` } };
 export const LEADS = { role: 'leader', leader: 'http://10.0.0.8:23400', terms: 1 } as const;
 export const TARBALL = new TextEncoder().encode('a tarball');
 
@@ -43,7 +46,8 @@ export function gateOf(
     token === null
       ? ({ tokens: [], configured: 'none' } as const)
       : ({ tokens: [singleToken(token)], configured: 'single' } as const);
-  return { policy: () => Promise.resolve({ ...single, generated: null, tls: 'open', ...policy }), audit };
+  const generated = policy.configured === 'roles' ? null : GENERATED;
+  return { policy: () => Promise.resolve({ ...single, generated, tls: 'open', ...policy }), audit };
 }
 
 export function apiOf(

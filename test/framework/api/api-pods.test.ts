@@ -21,7 +21,7 @@ function apiOf(view: PublishedView = sampleView(), answer: CommandAnswer = DONE)
   };
   mountRoutes(app, podRoutes({ view: () => view, submit }), gateOf(null));
   const send = async (path: string, method = 'POST') =>
-    await app.request(path, { method, headers: { 'x-etcd-mesos-operator': 'alice@desk' } }, NEAR);
+    await app.request(path, { method, headers: { ...AS_OWNER.headers, 'x-etcd-mesos-operator': 'alice@desk' } }, NEAR);
   return { submitted, send };
 }
 

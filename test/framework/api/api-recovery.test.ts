@@ -2,7 +2,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { RestoreError } from '../../../src/backup/restore/restore-error.ts';
 import { RECOVERY_REPORT, viewWith } from '../sample-recovery.ts';
 import { sampleView } from '../sample-view.ts';
-import { ACCEPTED, apiOf, FAR, NEAR } from './api-fixture.ts';
+import { AS_OWNER, ACCEPTED, apiOf, FAR, NEAR } from './api-fixture.ts';
 
 const WITH_OLD_DISK = viewWith({
   oldDisks: [{ seat: 's1', slot: 'etcd-1', hostname: 'agent-1', recovery: null, sinceMs: 1, state: 'kept' }],
@@ -11,7 +11,7 @@ const WITH_OLD_DISK = viewWith({
 describe('the recovery routes', () => {
   test('name no snapshot file once its disk is discarded or in use', async () => {
     const api = apiOf(sampleView(), { reports: () => Promise.resolve([RECOVERY_REPORT]) });
-    expect(await (await api.request('/v1/recoveries/recovery-1', {}, NEAR)).json()).toMatchObject({
+    expect(await (await api.request('/v1/recoveries/recovery-1', AS_OWNER, NEAR)).json()).toMatchObject({
       lateDisks: [{ found: { revision: '122', snapshot: '' } }],
     });
   });
@@ -22,8 +22,8 @@ describe('the recovery routes', () => {
     expect(list).toContain('salvaged.db');
     expect(list).not.toContain('/secret');
     expect((await api.request('/v1/recoveries/recovery-1', {}, FAR)).status).toBe(403);
-    expect(await (await api.request('/v1/recoveries/recovery-1', {}, NEAR)).json()).toEqual(RECOVERY_REPORT);
-    expect((await api.request('/v1/recoveries/other', {}, NEAR)).status).toBe(404);
+    expect(await (await api.request('/v1/recoveries/recovery-1', AS_OWNER, NEAR)).json()).toEqual(RECOVERY_REPORT);
+    expect((await api.request('/v1/recoveries/other', AS_OWNER, NEAR)).status).toBe(404);
   });
 
   test('add fields to a report only on request, because the previous release rejects them', async () => {
@@ -31,7 +31,7 @@ describe('the recovery routes', () => {
     Object.assign(whole.result ?? {}, { estimateMs: 100 });
     Object.assign(whole.lateDisks[0] ?? {}, { quorumAtMs: 1 });
     const api = apiOf(WITH_OLD_DISK, { reports: () => Promise.resolve([whole]) });
-    const get = async (path: string) => await (await api.request(path, {}, NEAR)).text();
+    const get = async (path: string) => await (await api.request(path, AS_OWNER, NEAR)).text();
     expect(JSON.parse(await get('/v1/recoveries/recovery-1'))).toEqual(RECOVERY_REPORT);
     expect(await get('/v1/recoveries')).not.toMatch(/estimateMs|quorumAtMs/);
     expect(JSON.parse(await get('/v1/recoveries/recovery-1?format=2'))).toEqual(whole);
@@ -47,7 +47,7 @@ describe('the recovery routes', () => {
     const submit = vi.fn(ACCEPTED);
     const api = apiOf(sampleView(), { submit });
     expect((await api.request(path, { method: 'POST', body }, FAR)).status).toBe(403);
-    expect((await api.request(path, { method: 'POST', body }, NEAR)).status).toBe(200);
+    expect((await api.request(path, { ...AS_OWNER, method: 'POST', body }, NEAR)).status).toBe(200);
     expect(submit.mock.calls).toMatchObject([[command]]);
   });
 
@@ -62,7 +62,7 @@ describe('the recovery routes', () => {
     const resolveRestore = () => Promise.reject(new RestoreError('unreachable', 'revision 17 is in a gap'));
     const response = await apiOf(sampleView(), { submit, resolveRestore }).request(
       path,
-      { method: 'POST', body },
+      { ...AS_OWNER, method: 'POST', body },
       NEAR,
     );
     expect([response.status, await response.json()]).toMatchObject([

@@ -105,7 +105,7 @@ describe('roles', () => {
 });
 
 describe('a closed cluster', () => {
-  test.for(['closed', 'required'] as const)('does not trust loopback (%s)', async (tls) => {
+  test.for(['closed', 'required', 'open', 'unknown'] as const)('does not trust loopback (%s)', async (tls) => {
     const { passes } = apiWith({ tls });
     for (const request of [...Object.keys(LEAST_ROLE), 'POST /v1/leader/move']) {
       expect([request, await passes(request, NEAR)]).toEqual([request, false]);
@@ -125,10 +125,6 @@ describe('a closed cluster', () => {
       expect(await passes('POST /v1/tls/disable', FAR, token)).toBe(tls === 'closed');
       expect(await passes('GET /v1/view', FAR)).toBe(true);
     }
-  });
-
-  test('an open scheduler issues no certificate to loopback either', async () => {
-    expect(await apiWith({}).passes('POST /v1/tls/issue', NEAR)).toBe(false);
   });
 
   test('accepts its generated token only from its own host', async () => {

@@ -8,7 +8,7 @@ import type { ApiContext, ApiEnvironment } from '../../../src/framework/api/api-
 import { createStandbyApi, type RelayedRequest } from '../../../src/framework/api/api-standby.ts';
 import { silentLogger } from '../../silent-logger.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
-import { gateOf } from './api-fixture.ts';
+import { AS_OWNER, gateOf } from './api-fixture.ts';
 
 const LEADER = 'http://10.0.0.8:23400';
 const OWN = 'http://10.0.0.7:23400';
@@ -127,8 +127,8 @@ describe('a standby', () => {
         return answer(response.status, await response.text());
       },
     });
-    expect((await leader.request(`${local}/v1/x`, { method: 'POST' }, NEAR)).status).toBe(200);
-    expect((await ask('/v1/x', { method: 'POST' })).status).toBe(401);
+    expect((await leader.request(`${local}/v1/x`, { ...AS_OWNER, method: 'POST' }, NEAR)).status).toBe(200);
+    expect((await ask('/v1/x', { ...AS_OWNER, method: 'POST' })).status).toBe(401);
     const headers = { authorization: 'Bearer secret' };
     expect((await ask('/v1/x', { method: 'POST', headers })).status).toBe(200);
   });

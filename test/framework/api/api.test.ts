@@ -6,7 +6,7 @@ import { spaceAnswerSchema } from '../../../src/protocol/api/answers.ts';
 import { debugOffersSchema, type OfferReport } from '../../../src/protocol/api/offer-report.ts';
 import { silentLogger } from '../../silent-logger.ts';
 import { sampleMember, sampleView } from '../sample-view.ts';
-import {
+import { AS_OWNER,
   apiOf,
   bodyOf,
   FAR,
@@ -210,7 +210,7 @@ describe('the API', () => {
 
   test('requires a token for the space report, because it contains key names', async () => {
     expect((await get(sampleView(), '/v1/space')).status).toBe(403);
-    const near = await apiOf(sampleView()).request('http://127.0.0.1/v1/space', {}, NEAR);
+    const near = await apiOf(sampleView()).request('http://127.0.0.1/v1/space', AS_OWNER, NEAR);
     const answer = spaceAnswerSchema.parse(await near.json());
     expect(answer.members[0]).toMatchObject({ slot: 'etcd-0', dbSizeBytes: 20_480, quotaBytes: 2 ** 31 });
     expect(answer.prefixes).toEqual({ slot: 'etcd-1', report: REPORT });
@@ -230,7 +230,7 @@ describe('the API', () => {
       return Promise.resolve({ outcome: 'done', message: 'accepted' });
     };
     const post = async (path: string) =>
-      await apiOf(sampleView(), { submit }).request(`http://127.0.0.1${path}`, { method: 'POST' }, NEAR);
+      await apiOf(sampleView(), { submit }).request(`http://127.0.0.1${path}`, { ...AS_OWNER, method: 'POST' }, NEAR);
     expect((await post('/v1/defragment')).status).toBe(200);
     expect((await post('/v1/defragment?slot=etcd-1&force=true')).status).toBe(200);
     expect((await post('/v1/alarms/nospace/disarm')).status).toBe(200);

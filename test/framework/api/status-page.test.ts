@@ -72,7 +72,7 @@ test.for([
   [
     'archive-gap',
     null,
-    /use the scheduler’s host.*etcd-mesos backup now --scheduler http:\/\/127.0.0.1:\d+dcos/,
+    /as root or as the scheduler’s user on .*etcd-mesos backup now --scheduler http:\/\/127.0.0.1:\d+dcos/,
   ],
   ['archive-away', 'a-token', /etcd-mesos backup status --scheduler http:\S+dcos/],
   ['archive-gap', 'a-token', /etcd-mesos drill run all --scheduler http:\S+ --token-file/],

@@ -1,14 +1,12 @@
 import { randomUUID } from 'node:crypto';
-import { chmod, mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { createStandbyApi } from '../../../src/framework/api/api-standby.ts';
 import { API_SERVER_NAME } from '../../../src/protocol/api/api-trust.ts';
 import { createKeyPair } from '../../../src/protocol/api/tls.ts';
 import { serialOf, validityOf } from '../../../src/protocol/tls/authority.ts';
 import { readTrust } from '../../../src/runtime/http/api-trust.ts';
-import { generatedTokenFile } from '../../../src/runtime/http/generated-token.ts';
 import { createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
 import { createSchedulerClient } from '../../../src/runtime/http/scheduler-client.ts';
 import type { ClusterIdentity } from '../../../src/runtime/scheduler/api-certificates.ts';
@@ -88,7 +86,7 @@ async function start(
     port: 0,
     tlsOptions: security.tlsOptions,
   });
-  await security.start(server.port);
+  await security.start({ port: server.port, stateDir: tmpdir(), sandbox: undefined });
   onTestFinished(async () => void (await Promise.all([server.close(), security.close(), transport.close()])));
   const { port } = server;
   return { security, withToken, port, url: `http://127.0.0.1:${port}`, farUrl: `http://0.0.0.0:${port}` };
@@ -131,47 +129,6 @@ describe('the roles file', () => {
     await expect(start({ apiRolesFile: '/nonexistent/roles' })).rejects.toMatchObject({
       code: 'secret-unreadable',
     });
-  });
-});
-
-describe('a closed scheduler without a configured token', () => {
-  const inOwnTemporaryDirectory = async (): Promise<void> => {
-    const directory = await mkdtemp(join(tmpdir(), 'api-security-'));
-    vi.stubEnv('TMPDIR', directory);
-    onTestFinished(async () => {
-      vi.unstubAllEnvs();
-      await rm(directory, { recursive: true });
-    });
-  };
-
-  test('serves the CLI of its own user, but no request without a token', async () => {
-    await inOwnTemporaryDirectory();
-    const { url, port, security } = await start({ tls: 'required' });
-    await move(url, null);
-    expect((await fetch(url + MOVE, { method: 'POST' })).status).toBe(403);
-    expect((await stat(generatedTokenFile(port))).mode & 0o777).toBe(0o600);
-    await security.close();
-    await expect(stat(generatedTokenFile(port))).rejects.toMatchObject({ code: 'ENOENT' });
-  });
-
-  test('serves the CLI as soon as the record shows that the cluster is closed', async () => {
-    await inOwnTemporaryDirectory();
-    const { url, security } = await start({ tls: 'off' });
-
-    security.followRecord(() => 'closed');
-    await Promise.all([security.noteRecord(), security.noteRecord()]);
-
-    await move(url, null);
-    expect((await fetch(url + MOVE, { method: 'POST' })).status).toBe(403);
-    expect(security.warnings()).toEqual([]);
-  });
-
-  test('writes no token into a directory that others can enter', async () => {
-    await inOwnTemporaryDirectory();
-    await chmod(dirname(generatedTokenFile((await start({ tls: 'required' })).port)), 0o755);
-    const { url, security } = await start({ tls: 'required' });
-    await expect(move(url, null)).rejects.toThrow('no API token is configured');
-    expect(security.warnings()[0]?.message).toContain('not a private directory');
   });
 });
 
