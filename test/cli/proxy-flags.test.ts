@@ -16,11 +16,11 @@ function flagsOf(line: string): ProxyFlags {
 }
 const optionsOf = (line: string) => roleOptionsOf(flagsOf(line), {});
 
-test('without options, the proxy looks for "etcd" on this machine’s master and listens on 2379', () => {
+test('without options, the proxy looks for "etcd" on this machine’s master', () => {
   expect(optionsOf('')).toMatchObject({
     frameworkName: 'etcd',
     masterUrls: ['http://127.0.0.1:5050'],
-    listen: [{ host: '127.0.0.1', port: 2379 }],
+    listen: null,
   });
 });
 

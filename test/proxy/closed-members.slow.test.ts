@@ -111,7 +111,7 @@ test.concurrent('plain clients get the proxy’s certificate and a GOAWAY, and T
   context.expect(await text(response)).toBe('HTTP/1 kube ');
 
   const { listen, warnings } = await proxy.status();
-  context.expect(warnings).toEqual([context.expect.stringContaining(`every user of this host`)]);
+  context.expect(warnings).toEqual([]);
   const port = Number(new URL(listen[1] ?? '').port);
   const identity = { ca: ours.ca, ...(await ours.issue('client', 'alice')), ALPNProtocols: ['h2'] };
   const passed = connectHttp2('https://etcd', { createConnection: () => connectTls(port, HOST, identity) });

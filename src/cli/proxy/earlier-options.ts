@@ -2,7 +2,8 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { objectToPath } from '../../protocol/options/mistaken-paths.ts';
 import { describeRepetition } from '../../protocol/options/option-kinds.ts';
-import { type ProxyRoleOptions, savedViewPathOf } from '../../runtime/proxy/proxy-role.ts';
+import { savedViewPathOf } from '../../runtime/proxy/proxy-files.ts';
+import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
 import type { LastLists } from './proxy-flags.ts';
 
 /* A proxy that has run under release 0.8 goes on as it did, and warns of what a new one would read differently. */

@@ -15,7 +15,7 @@ import {
 import { OPTIONS, optionSpec, variableOf } from '../../protocol/options/options.ts';
 import type { MoveOptions } from '../../runtime/http/old-etcd.ts';
 import type { LogLevel } from '../../runtime/log/logger.ts';
-import type { ListenAddress } from '../../runtime/proxy/client-listeners.ts';
+import { type ListenAddress, SOCKET_PATH_BYTES_MAX } from '../../runtime/proxy/client-listeners.ts';
 import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
 import { integerParser, parsePath, parserOf } from '../common/option-values.ts';
 import { API_PORT } from '../common/scheduler-flags.ts';
@@ -46,10 +46,7 @@ export interface ProxyFlags extends Partial<MoveOptions> {
 
 const DEFAULT_NAME = 'etcd';
 const DEFAULT_MASTER = 'http://127.0.0.1:5050';
-export const DEFAULT_LISTEN: Endpoint = { host: '127.0.0.1', port: 2379 };
 const LIST_MAX = 16;
-/** Linux allows 107 bytes. Two are kept for a leading `./`. */
-const SOCKET_PATH_BYTES_MAX = 105;
 
 /** Flags that no longer have any effect. They come from the 2015 `etcd-mesos-proxy` and its logging library. */
 const RETIRED = [
@@ -98,7 +95,7 @@ function createOptions(): readonly Option[] {
     ),
     option(
       '--listen-client-urls <urls>',
-      'Where etcd clients connect, such as unix:///run/etcd.sock (default: http://127.0.0.1:2379)',
+      'Where etcd clients connect, such as unix:///run/etcd.sock (default: the former address; for a new proxy http://127.0.0.1:2379, or with a certificate <framework-name>.sock in --data-dir)',
       listOf((text) => (/^unix:/i.test(text) ? parseSocketUrl(text) : parseListenUrl(text))),
     ),
     option(
@@ -238,7 +235,7 @@ export function roleOptionsOf(flags: ProxyFlags, environment: Environment): Prox
     schedulers: flags.scheduler ?? [],
     discoverySrv: flags.discoverySrv ?? null,
     dnsServers: flags.dnsServers ?? [],
-    listen: flags.listenClientUrls ?? [DEFAULT_LISTEN],
+    listen: flags.listenClientUrls ?? null,
     socketGroup: flags.socketGroup,
     tokenFile: flags.proxyTokenFile ?? null,
     statusAddress: flags.listenMetricsUrls ?? null,

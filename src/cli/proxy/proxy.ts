@@ -19,8 +19,8 @@ Example:
   etcd-mesos proxy --framework-name etcd --master zk://10.0.0.1:2181/mesos
   kube-apiserver --etcd-servers=http://127.0.0.1:2379 …
 
-For a cluster with --tls=required, add:
-  --proxy-token-file proxy.token --listen-client-urls unix:///run/etcd.sock`;
+For a cluster with --tls=required, add --proxy-token-file proxy.token.
+Clients then connect to a Unix socket, such as unix://DATA_DIR/etcd.sock.`;
 
 export const normalize = withTwoDashes;
 

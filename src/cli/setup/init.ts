@@ -20,13 +20,14 @@ import { type GivenOptions, OPTIONS, type OptionKey, optionSpec } from '../../pr
 import { URL_EXAMPLES } from '../../protocol/stores/store-kinds.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
+import { DEFAULT_LISTEN } from '../../runtime/proxy/client-listeners.ts';
 import { renderSetupCheck } from '../check.ts';
 import { paintFor } from '../common/colours.ts';
 import { configOption } from '../common/directory-defaults.ts';
 import { integerParser, parsePath, parserOf } from '../common/option-values.ts';
 import { printLine } from '../common/output.ts';
 import { showOptions } from '../help/table-options.ts';
-import { DEFAULT_LISTEN, parseGroup } from '../proxy/proxy-flags.ts';
+import { parseGroup } from '../proxy/proxy-flags.ts';
 
 interface Flags extends Facts, ProxyAccess {
   readonly config?: string;

@@ -78,8 +78,7 @@ function refusalOf(
 ): Response | null {
   const issuesCertificate = access === 'certificate' || access === 'proxy';
   const token = context.get('token');
-  if (token === undefined)
-    return undecided(context, policy) ?? withoutValidToken(context, policy, ownUrl);
+  if (token === undefined) return undecided(context, policy) ?? withoutValidToken(context, policy, ownUrl);
   // The guard sees `status` only on a route that is not a GET, which is a mistake.
   const roles: readonly Role[] = ROLES_FOR[access === 'status' ? 'destroy' : access];
   if (!roles.includes(token.role)) {

@@ -5,6 +5,7 @@ import { createEtcdClient } from '../../etcd/client.ts';
 import { isAccessDenied } from '../../mesos/errors.ts';
 import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
 import { readSecret } from '../../runtime/machine/secret-file.ts';
+import { clientAddressesOf } from '../../runtime/proxy/client-addresses.ts';
 import { listenUrlOf } from '../../runtime/proxy/client-listeners.ts';
 import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
 import { openSources } from '../../runtime/proxy/proxy-sources.ts';
@@ -67,12 +68,14 @@ export async function statusOf(service: string, waiter: Waiter): Promise<ProxySt
 /** Passes a read on to etcd. Returns why that has failed, or `null`. */
 export async function readThrough(
   service: string,
-  { listen }: ProxyRoleOptions,
+  options: ProxyRoleOptions,
   waiter: Waiter,
 ): Promise<string | null> {
   if ((await portsOf(service))?.length === 0) return 'it does not listen yet';
   const status = await statusOf(service, waiter);
-  const url = (status?.listen ?? listen.map(listenUrlOf)).find((one) => !one.startsWith('https:'));
+  const url = (status?.listen ?? clientAddressesOf(options).map(listenUrlOf)).find(
+    (one) => !one.startsWith('https:'),
+  );
   // At an https address a client needs a certificate of its own, so the proxy's own reads have to do.
   if (url === undefined) return status?.ready === true ? null : 'it has no usable member';
   const client = createEtcdClient({ url }, waiter.clock);

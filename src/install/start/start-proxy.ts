@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { PROXY_FILE } from '../../protocol/options/directory-options.ts';
 import { followLinks } from '../../runtime/machine/mounts.ts';
+import { clientAddressesOf } from '../../runtime/proxy/client-addresses.ts';
 import { listenUrlOf } from '../../runtime/proxy/client-listeners.ts';
 import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
 import { readSettings } from '../setup/command-defaults.ts';
@@ -126,7 +127,7 @@ async function needsOf({
 }: ProxyRoleOptions): Promise<ProxyNeeds> {
   const writtenPaths = dataDir === null ? [] : [await followLinks(dataDir)];
   const ports = statusAddress === null ? [] : [statusAddress.port];
-  for (const address of listen) {
+  for (const address of listen ?? []) {
     if ('path' in address) writtenPaths.push(await followLinks(path.resolve('/', address.path)));
     else ports.push(address.port);
   }
@@ -174,8 +175,9 @@ export async function startProxy(request: ProxyRequest, waiter: Waiter): Promise
     waiter,
   );
   await apply(edits, waiter);
-  const { listen, socketGroup } = optionsWith('new');
-  for (const line of describeAccess(listen, socketGroup)) say(line);
+  const options = optionsWith('new');
+  const listen = clientAddressesOf(options);
+  for (const line of describeAccess(listen, options.socketGroup)) say(line);
   const urls = listen.map(listenUrlOf).join();
   if (absence === null) say(`Clients connect to ${urls}`);
   else

@@ -3,7 +3,9 @@ import { MINUTE_MS } from '../../base/duration.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import { adviceForRevoked, certificateProblemIn, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
 import { reportsPassedOverEpoch } from '../../protocol/released-sentences.ts';
-import { type ProxyRoleOptions, savedViewPathOf } from '../../runtime/proxy/proxy-role.ts';
+import { clientAddressesOf } from '../../runtime/proxy/client-addresses.ts';
+import { savedViewPathOf } from '../../runtime/proxy/proxy-files.ts';
+import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Exit } from './platform.ts';
 import { say } from './programs.ts';
@@ -74,7 +76,8 @@ export async function awaitRead(
     }
 
     const causes = [failure, ...troubles].join('\n');
-    const listens = status !== null || options.listen.every((one) => 'path' in one && existsSync(one.path));
+    const listens =
+      status !== null || clientAddressesOf(options).every((one) => 'path' in one && existsSync(one.path));
     if (mayBeAway && listens && waitedMs > AWAY_MS_MAX && !isTurnedAway(status)) return { absence: causes };
     if (waitedMs > READ_MS_MAX) {
       throw new SetupError('not-serving', `${service} runs, but passes no read on to etcd: ${causes}`, {

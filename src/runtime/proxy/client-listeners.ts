@@ -8,6 +8,10 @@ import { listenAtPath, shareSocket } from './unix-socket.ts';
 /** A TCP address, or the path of a Unix socket. */
 export type ListenAddress = Endpoint | { readonly path: string };
 
+export const DEFAULT_LISTEN: Endpoint = { host: '127.0.0.1', port: 2379 };
+/** Linux allows 107 bytes. Two are kept for a leading `./`. */
+export const SOCKET_PATH_BYTES_MAX = 105;
+
 export const listenUrlOf = (address: ListenAddress): string =>
   'path' in address ? `unix://${address.path}` : urlOf(address);
 

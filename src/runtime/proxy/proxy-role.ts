@@ -1,10 +1,7 @@
-import { createHash } from 'node:crypto';
-import path from 'node:path';
 import { BUILD, BUILD_ID, VERSION } from '../../base/build.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { defaultStatusPort, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
-import { flattenFrameworkName } from '../../protocol/identifiers.ts';
 import { type Endpoint, urlOf } from '../../protocol/launch.ts';
 import { heldSchema } from '../../proxy/certificate/certificate-keeper.ts';
 import { savedMembersSchema } from '../../proxy/members/member-table.ts';
@@ -15,23 +12,21 @@ import { createLogger, type LogLevel } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
 import { readSecret } from '../machine/secret-file.ts';
-import { stateHome } from '../machine/state-home.ts';
 import { type ApiServer, startApiServer } from '../scheduler/api-server.ts';
-import { type ListenAddress, listenForClients } from './client-listeners.ts';
+import { type AddressOptions, holdsCertificate, settleClientAddresses } from './client-addresses.ts';
+import { listenForClients } from './client-listeners.ts';
 import { openEpochFile } from './epoch-file.ts';
+import { certificatePathOf, savedViewPathOf } from './proxy-files.ts';
 import { openProxyMachine } from './proxy-machine.ts';
-import { openSources, type SourceOptions } from './proxy-sources.ts';
+import { openSources } from './proxy-sources.ts';
 import { openSavedFile } from './saved-file.ts';
 
-export interface ProxyRoleOptions extends SourceOptions, MoveOptions {
-  readonly listen: readonly ListenAddress[];
+export interface ProxyRoleOptions extends AddressOptions, MoveOptions {
   readonly socketGroup?: string | undefined;
   /** If `null`, the proxy holds no certificate. */
   readonly tokenFile: string | null;
   /** If `null`, the status is served on loopback, at the {@link defaultStatusPort}. */
   readonly statusAddress: Endpoint | null;
-  /** If `null`, the user's state directory is used. */
-  readonly dataDir: string | null;
   /** If it is set, the proxy serves only one epoch. */
   readonly epochFile?: string | undefined;
   readonly zone: string | null;
@@ -69,8 +64,7 @@ export async function runProxy(
   for (const warning of mistakes) log.warn('option', { warning });
   const certificate = await openCertificate(
     options.tokenFile,
-    // Proxies with different tokens must not borrow each other's identity.
-    savedView.replace(/view$/, `${shortHashOf(options.tokenFile)}.certificate`),
+    certificatePathOf(options, options.tokenFile),
     log,
   );
   const epochFile = options.epochFile === undefined ? undefined : await openEpochFile(options.epochFile);
@@ -99,17 +93,15 @@ export async function runProxy(
     },
     sources,
   );
-  const listeners = await listenForClients(options.listen, {
+  const listeners = await listenForClients(await settleClientAddresses(options), {
     flag: '--listen-client-urls',
     socketGroup: options.socketGroup,
     log,
     accept: proxy.accept,
   });
   const listen = [...listeners.urls];
-  const shared = certificate === null ? undefined : listen.find((url) => url.startsWith('http:'));
-  const exposure =
-    shared && `every user of this host can use the proxy’s certificate at ${shared}; use a unix:// address`;
-  if (exposure) log.warn(exposure);
+  const exposure = exposureOf(options, listen);
+  if (exposure !== null) log.warn(exposure);
   const status = (): ProxyStatus => {
     const { ready, warnings, ...rest } = proxy.status();
     const isShortOfFiles = connectionsMax < options.connectionsMax && rest.connections.ended['limit'] !== 0;
@@ -124,7 +116,7 @@ export async function runProxy(
         ...mistakes,
         saved.problem(),
         certificate?.problem(),
-        rest.tls?.allowsPlain === false ? exposure : null,
+        exposure,
         isShortOfFiles ? shortage : null,
       ].filter((one) => one != null),
     };
@@ -175,25 +167,16 @@ async function serveStatus(
   if (statusAddress !== null) return await start(statusAddress);
   const host = '127.0.0.1';
   // If the default status port is taken, use any free port, so that the proxy can still serve clients.
-  return await start({ host, port: defaultStatusPort(listen) }).catch((error: unknown) => {
+  return await start({ host, port: defaultStatusPort(listen ?? []) }).catch((error: unknown) => {
     log.warn('using a free port for the status', { reason: describeError(error) });
     return start({ host, port: 0 });
   });
 }
 
-/** The file name includes a hash of the discovery options, so proxies of different clusters can share a directory. */
-export function savedViewPathOf({
-  dataDir,
-  frameworkName,
-  masterUrls,
-  schedulers,
-  discoverySrv,
-}: ProxyRoleOptions): string {
-  const hash = shortHashOf([frameworkName, masterUrls.toSorted(), schedulers.toSorted(), discoverySrv]);
-  const name = `${flattenFrameworkName(frameworkName ?? 'etcd').slice(0, 100)}-${hash}.view`;
-  return path.resolve(dataDir ?? stateHome(), name);
-}
+/** Warns of a port that an earlier default has left open, until the operator has typed an address. */
+function exposureOf(options: ProxyRoleOptions, urls: readonly string[]): string | null {
+  const shared = urls.find((url) => url.startsWith('http:'));
+  if (shared === undefined || options.listen !== null || !holdsCertificate(options)) return null;
 
-function shortHashOf(value: unknown): string {
-  return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 12);
+  return `every user of this host can use the proxy’s certificate at ${shared}; set --listen-client-urls to a unix:// address, or to this one if that is intended`;
 }

@@ -100,9 +100,13 @@ describe('access', () => {
       { origin: 'http://evil.example' },
       { origin: 'null' },
     ]) {
-      expect((await send('t', CHANGE, NEAR, { ...AS_OWNER.headers, ...headers } as Record<string, string>)).status).toBe(401);
+      expect(
+        (await send('t', CHANGE, NEAR, { ...AS_OWNER.headers, ...headers } as Record<string, string>)).status,
+      ).toBe(401);
     }
-    expect((await send('t', CHANGE, NEAR, { ...AS_OWNER.headers, origin: 'http://127.0.0.1:1' })).status).toBe(200);
+    expect(
+      (await send('t', CHANGE, NEAR, { ...AS_OWNER.headers, origin: 'http://127.0.0.1:1' })).status,
+    ).toBe(200);
     const app = new Hono<ApiEnvironment>();
     mountRoutes(app, routes, gateOf('t'));
     const rebound = await app.request('http://evil.example:1/change', { ...AS_OWNER, method: 'POST' }, NEAR);
@@ -113,7 +117,11 @@ describe('access', () => {
     const app = new Hono<ApiEnvironment>();
     mountRoutes(app, routes, gateOf(null));
     const put = async (sizeBytes: number) =>
-      await app.request('http://localhost/body', { ...AS_OWNER, method: 'PUT', body: 'x'.repeat(sizeBytes) }, NEAR);
+      await app.request(
+        'http://localhost/body',
+        { ...AS_OWNER, method: 'PUT', body: 'x'.repeat(sizeBytes) },
+        NEAR,
+      );
     expect(await (await put(BODY_BYTES_MAX)).text()).toBe(String(BODY_BYTES_MAX));
     expect((await put(BODY_BYTES_MAX + 1)).status).toBe(413);
   });

@@ -10,7 +10,7 @@ import { createFullRequests } from '../../../src/framework/api/full-requests.ts'
 import { backupAnswerSchema } from '../../../src/protocol/api/answers.ts';
 import type { PublishedArchive } from '../../../src/protocol/api/archive-view.ts';
 import { sampleArchive, sampleView } from '../sample-view.ts';
-import { gateOf } from './api-fixture.ts';
+import { AS_OWNER, gateOf } from './api-fixture.ts';
 
 const FULL: Full = {
   name: '000000000005000-00000003',
@@ -57,7 +57,7 @@ function apiOf(
   mountRoutes(app, backupRoutes({ view: () => sampleView({ archive }), fulls }), gateOf(null));
   const get = async (path = '/v1/backup') => await app.request(path, {}, { remoteAddress: '10.9.9.9' });
   const post = async (body = '', remoteAddress = '127.0.0.1') => {
-    const headers = { 'x-etcd-mesos-operator': 'alice@desk' };
+    const headers = { ...AS_OWNER.headers, 'x-etcd-mesos-operator': 'alice@desk' };
     return await app.request('/v1/backup', { method: 'POST', headers, body }, { remoteAddress });
   };
   return { reasons, get, post };

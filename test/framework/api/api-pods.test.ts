@@ -7,7 +7,7 @@ import type { PublishedView } from '../../../src/protocol/api/view.ts';
 import type { CommandAnswer } from '../../../src/reconcile/command-answers.ts';
 import type { OperatorCommand } from '../../../src/reconcile/commands.ts';
 import { emptySlot, sampleMember, sampleView } from '../sample-view.ts';
-import { bodyOf, gateOf, get } from './api-fixture.ts';
+import { AS_OWNER, bodyOf, gateOf, get } from './api-fixture.ts';
 
 const NEAR = { remoteAddress: '127.0.0.1' };
 const DONE: CommandAnswer = { outcome: 'done', message: 'etcd-1 is restarted in place', disruption: 'd-1' };
@@ -21,7 +21,11 @@ function apiOf(view: PublishedView = sampleView(), answer: CommandAnswer = DONE)
   };
   mountRoutes(app, podRoutes({ view: () => view, submit }), gateOf(null));
   const send = async (path: string, method = 'POST') =>
-    await app.request(path, { method, headers: { ...AS_OWNER.headers, 'x-etcd-mesos-operator': 'alice@desk' } }, NEAR);
+    await app.request(
+      path,
+      { method, headers: { ...AS_OWNER.headers, 'x-etcd-mesos-operator': 'alice@desk' } },
+      NEAR,
+    );
   return { submitted, send };
 }
 

@@ -2,7 +2,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { RestoreError } from '../../../src/backup/restore/restore-error.ts';
 import { RECOVERY_REPORT, viewWith } from '../sample-recovery.ts';
 import { sampleView } from '../sample-view.ts';
-import { AS_OWNER, ACCEPTED, apiOf, FAR, NEAR } from './api-fixture.ts';
+import { ACCEPTED, AS_OWNER, apiOf, FAR, NEAR } from './api-fixture.ts';
 
 const WITH_OLD_DISK = viewWith({
   oldDisks: [{ seat: 's1', slot: 'etcd-1', hostname: 'agent-1', recovery: null, sinceMs: 1, state: 'kept' }],
@@ -22,7 +22,9 @@ describe('the recovery routes', () => {
     expect(list).toContain('salvaged.db');
     expect(list).not.toContain('/secret');
     expect((await api.request('/v1/recoveries/recovery-1', {}, FAR)).status).toBe(403);
-    expect(await (await api.request('/v1/recoveries/recovery-1', AS_OWNER, NEAR)).json()).toEqual(RECOVERY_REPORT);
+    expect(await (await api.request('/v1/recoveries/recovery-1', AS_OWNER, NEAR)).json()).toEqual(
+      RECOVERY_REPORT,
+    );
     expect((await api.request('/v1/recoveries/other', AS_OWNER, NEAR)).status).toBe(404);
   });
 

@@ -105,13 +105,16 @@ describe('roles', () => {
 });
 
 describe('a closed cluster', () => {
-  test.for(['closed', 'required', 'open', 'unknown'] as const)('does not trust loopback (%s)', async (tls) => {
-    const { passes } = apiWith({ tls });
-    for (const request of [...Object.keys(LEAST_ROLE), 'POST /v1/leader/move']) {
-      expect([request, await passes(request, NEAR)]).toEqual([request, false]);
-      expect(await passes(request, NEAR, { authorization: 'Bearer single' })).toBe(true);
-    }
-  });
+  test.for(['closed', 'required', 'open', 'unknown'] as const)(
+    'does not trust loopback (%s)',
+    async (tls) => {
+      const { passes } = apiWith({ tls });
+      for (const request of [...Object.keys(LEAST_ROLE), 'POST /v1/leader/move']) {
+        expect([request, await passes(request, NEAR)]).toEqual([request, false]);
+        expect(await passes(request, NEAR, { authorization: 'Bearer single' })).toBe(true);
+      }
+    },
+  );
 
   test('hands out neither data nor certificates over plain HTTP, even through a standby on its own host', async () => {
     const token = { authorization: 'Bearer single' };

@@ -6,7 +6,7 @@ import { scaleRoute } from '../../../src/framework/api/api-scale.ts';
 import type { CommandAnswer } from '../../../src/reconcile/command-answers.ts';
 import type { OperatorCommand } from '../../../src/reconcile/commands.ts';
 import { sampleView } from '../sample-view.ts';
-import { gateOf } from './api-fixture.ts';
+import { AS_OWNER, gateOf } from './api-fixture.ts';
 
 const DONE: CommandAnswer = { outcome: 'done', message: 'the cluster goes from 3 to 5 members' };
 
@@ -19,7 +19,7 @@ function apiOf(answer: CommandAnswer = DONE) {
   };
   mountRoutes(app, [scaleRoute({ view: () => sampleView(), submit })], gateOf(null));
   const post = async (body: string) => {
-    const headers = { 'x-etcd-mesos-operator': 'alice@desk' };
+    const headers = { ...AS_OWNER.headers, 'x-etcd-mesos-operator': 'alice@desk' };
     const near = { remoteAddress: '127.0.0.1' };
     return await app.request('/v1/scale', { method: 'POST', headers, body }, near);
   };

@@ -155,7 +155,9 @@ describe('a standby', () => {
     const response = await ask('/v1/x', { method: 'POST' });
     expect(response.status).toBe(status);
     expect(await response.json()).toMatchObject({
-      hint: `${advice}, or send the request to http://127.0.0.1:23400 from the active scheduler’s host (${LEADER}).`,
+      hint: expect.stringContaining(
+        `${advice}, or send the request to http://127.0.0.1:23400 from the active scheduler’s host (${LEADER}) with the token in`,
+      ),
     });
   });
 

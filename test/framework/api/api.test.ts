@@ -6,7 +6,8 @@ import { spaceAnswerSchema } from '../../../src/protocol/api/answers.ts';
 import { debugOffersSchema, type OfferReport } from '../../../src/protocol/api/offer-report.ts';
 import { silentLogger } from '../../silent-logger.ts';
 import { sampleMember, sampleView } from '../sample-view.ts';
-import { AS_OWNER,
+import {
+  AS_OWNER,
   apiOf,
   bodyOf,
   FAR,
@@ -230,7 +231,11 @@ describe('the API', () => {
       return Promise.resolve({ outcome: 'done', message: 'accepted' });
     };
     const post = async (path: string) =>
-      await apiOf(sampleView(), { submit }).request(`http://127.0.0.1${path}`, { ...AS_OWNER, method: 'POST' }, NEAR);
+      await apiOf(sampleView(), { submit }).request(
+        `http://127.0.0.1${path}`,
+        { ...AS_OWNER, method: 'POST' },
+        NEAR,
+      );
     expect((await post('/v1/defragment')).status).toBe(200);
     expect((await post('/v1/defragment?slot=etcd-1&force=true')).status).toBe(200);
     expect((await post('/v1/alarms/nospace/disarm')).status).toBe(200);

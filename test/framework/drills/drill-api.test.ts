@@ -72,7 +72,7 @@ describe('the routes of a live drill', () => {
     await world.run(500);
     expect((await beat()).body).toEqual({ ended: null });
     expect((await beat('other')).status).toBe(404);
-    await post('/v1/live-drill/abort', {}, null);
+    await post('/v1/live-drill/abort', {});
     await world.run(2_000);
     world.replaceScheduler();
     expect((await beat()).body).toEqual({

@@ -88,7 +88,7 @@ describe('the CLI’s scheduler client', () => {
   ] as const)('does not retry after a response from %s', async ([, status, body, code]) => {
     const { port, url } = await freeUrl();
     const asked = await answering(port, status, body);
-    const view = createSchedulerClient(url, { retryDuringRestart: true }).view();
+    const view = createSchedulerClient(url, { retryDuringRestart: true, token: 't' }).view();
     await expect(view).rejects.toMatchObject({ code });
     expect(asked()).toBe(1);
   });
@@ -117,7 +117,7 @@ test('the client sends the name of the user with a command', async () => {
   });
   servers.push(server);
   await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve));
-  const client = createSchedulerClient(url);
+  const client = createSchedulerClient(url, { token: 't' });
   await client.post('/v1/pod/etcd-0/restart', {});
   await client.text('/v1/pod');
   expect(names).toEqual([expect.stringMatching(/^\S+@\S+$/), undefined]);
