@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { roleOptionsOf } from '../../src/cli/proxy/proxy-flags.ts';
-import { type AddressOptions, settleClientAddresses } from '../../src/runtime/proxy/client-addresses.ts';
+import { type AddressOptions, exposureOf, settleClientAddresses } from '../../src/runtime/proxy/client-addresses.ts';
 import { savedViewPathOf } from '../../src/runtime/proxy/proxy-files.ts';
 import { fileWith } from '../runtime/surroundings.ts';
 import { freePorts } from '../wait.ts';
@@ -29,7 +29,7 @@ function proxyIn(context: TestContext) {
     return addresses;
   };
 
-  return { dataDir, view, saveView, run, socket: [{ path: join(dataDir, 'etcd.sock') }] };
+  return { options, dataDir, view, saveView, run, socket: [{ path: join(dataDir, 'etcd.sock') }] };
 }
 
 test.for([TOKEN, { moveFromCertificateFile: 'old.crt' }])(
@@ -59,6 +59,16 @@ test('a proxy that gets a token later keeps loopback', async (context) => {
 
   expect(await run()).toEqual(LOOPBACK);
   expect(await run(TOKEN)).toEqual(LOOPBACK);
+});
+
+test('a port with the certificate is warned of until it is typed', (context) => {
+  const { options } = proxyIn(context);
+  const urls = ['http://127.0.0.1:2379'];
+
+  expect(exposureOf({ ...options, ...TOKEN }, urls)).toContain('every user of this host');
+  expect(exposureOf({ ...options, ...TOKEN, listen: LOOPBACK }, urls)).toBeNull();
+  expect(exposureOf({ ...options, ...TOKEN }, ['unix:///etcd.sock'])).toBeNull();
+  expect(exposureOf(options, urls)).toBeNull();
 });
 
 test('a typed address holds, and its removal opens no port', async (context) => {

@@ -24,7 +24,7 @@ type Choice = 'typed' | 'socket' | 'loopback';
 
 const HINT = 'Use another --data-dir, or name an address with --listen-client-urls.';
 
-export function holdsCertificate({ tokenFile, moveFromCertificateFile }: AddressOptions): boolean {
+function holdsCertificate({ tokenFile, moveFromCertificateFile }: AddressOptions): boolean {
   return tokenFile !== null || moveFromCertificateFile !== null;
 }
 
@@ -62,6 +62,14 @@ export async function settleClientAddresses(options: AddressOptions): Promise<re
   }
 
   return clientAddressesOf(options);
+}
+
+/** Warns of a port that an earlier default has left open, until the operator has typed an address. */
+export function exposureOf(options: AddressOptions, urls: readonly string[]): string | null {
+  const shared = urls.find((url) => url.startsWith('http:'));
+  if (shared === undefined || options.listen !== null || !holdsCertificate(options)) return null;
+
+  return `every user of this host can use the proxy’s certificate at ${shared}; set --listen-client-urls to a unix:// address, or to this one if that is intended`;
 }
 
 function choiceOf(options: AddressOptions): Choice {

@@ -13,7 +13,7 @@ import { createSystemClock } from '../machine/clock.ts';
 import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
 import { readSecret } from '../machine/secret-file.ts';
 import { type ApiServer, startApiServer } from '../scheduler/api-server.ts';
-import { type AddressOptions, holdsCertificate, settleClientAddresses } from './client-addresses.ts';
+import { type AddressOptions, exposureOf, settleClientAddresses } from './client-addresses.ts';
 import { listenForClients } from './client-listeners.ts';
 import { openEpochFile } from './epoch-file.ts';
 import { certificatePathOf, savedViewPathOf } from './proxy-files.ts';
@@ -171,12 +171,4 @@ async function serveStatus(
     log.warn('using a free port for the status', { reason: describeError(error) });
     return start({ host, port: 0 });
   });
-}
-
-/** Warns of a port that an earlier default has left open, until the operator has typed an address. */
-function exposureOf(options: ProxyRoleOptions, urls: readonly string[]): string | null {
-  const shared = urls.find((url) => url.startsWith('http:'));
-  if (shared === undefined || options.listen !== null || !holdsCertificate(options)) return null;
-
-  return `every user of this host can use the proxy’s certificate at ${shared}; set --listen-client-urls to a unix:// address, or to this one if that is intended`;
 }
