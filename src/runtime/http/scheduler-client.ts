@@ -149,7 +149,8 @@ export function createSchedulerClient(
   const { token = null, tokenError, onLearned } = options;
   // Avoid the built-in fetch, because it blocks some ports that a scheduler may use, such as 10080.
   const given: ApiChannel = { http: createHttpTransport(route.tls), base, token, problem: null };
-  const channel = typeof target === 'string' ? directChannel(given, options.tokenFile) : async () => given;
+  const isDirect = typeof target === 'string' || target.server === 'follower';
+  const channel = isDirect ? directChannel(given, options.tokenFile) : async () => given;
   const send = async (request: ApiRequest): Promise<string> => {
     if (tokenError !== undefined && request.method !== 'GET') throw tokenError;
     const again = async (error: SchedulerClientError, isUndelivered: boolean): Promise<string> => {

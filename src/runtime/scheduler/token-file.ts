@@ -67,6 +67,10 @@ async function replace(file: string, token: string): Promise<void> {
   // Other users may be able to write to the directory, so the draft is a new file.
   const draft = `${file}.new`;
   await rm(draft, { force: true });
-  await writeFile(draft, `${token}\n`, { mode: 0o600, flag: 'wx' });
-  await rename(draft, file);
+  try {
+    await writeFile(draft, `${token}\n`, { mode: 0o600, flag: 'wx' });
+    await rename(draft, file);
+  } finally {
+    await rm(draft, { force: true });
+  }
 }

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { expect, onTestFinished, type TestContext, test, vi } from 'vitest';
 import { PROOF_HEADER } from '../../../src/protocol/api/api-trust.ts';
 import { ownershipProofOf } from '../../../src/protocol/api/generated-token.ts';
-import { createSchedulerClient } from '../../../src/runtime/http/scheduler-client.ts';
+import { createSchedulerClient, followerRoute } from '../../../src/runtime/http/scheduler-client.ts';
 import { type ApiSecurityOptions, openApiSecurity } from '../../../src/runtime/scheduler/api-security.ts';
 import { startApiServer } from '../../../src/runtime/scheduler/api-server.ts';
 import { apiOf } from '../../framework/api/api-fixture.ts';
@@ -78,6 +78,7 @@ test.for([{}, { tls: 'required' }, { apiToken: 'a-token-with-all-rights' }] as c
 
     await move(url);
     await move(`http://localhost:${port}`);
+    await createSchedulerClient(followerRoute(url)).post(MOVE, {});
     expect((await fetch(url + MOVE, { method: 'POST' })).status).toBe('apiToken' in options ? 401 : 403);
     expect(file).toBe(path.join(stateDir, `api-${port}.token`));
     expect(statSync(file).mode & 0o777).toBe(0o600);
