@@ -4,7 +4,11 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { roleOptionsOf } from '../../src/cli/proxy/proxy-flags.ts';
-import { type AddressOptions, exposureOf, settleClientAddresses } from '../../src/runtime/proxy/client-addresses.ts';
+import {
+  type AddressOptions,
+  exposureOf,
+  settleClientAddresses,
+} from '../../src/runtime/proxy/client-addresses.ts';
 import { savedViewPathOf } from '../../src/runtime/proxy/proxy-files.ts';
 import { fileWith } from '../runtime/surroundings.ts';
 import { freePorts } from '../wait.ts';
