@@ -131,7 +131,8 @@ function metadata(): object {
       'Unless service.tls is "required", anyone who can reach a member can read and write every key.',
       "An agent's file API serves the members' volumes, with their data and keys, and may serve mounted secrets. " +
         'Close it with --authenticate_http_readonly and the ACL access_sandboxes. See docs/security.md.',
-      'Commands that change the cluster need the token from service.api_token_secret or service.api_token.',
+      'Commands that change the cluster need the token from service.api_token_secret or service.api_token. ' +
+        "Without one, they work only in the scheduler's task, through `dcos task exec`.",
       'The manual is docs/dcos.md in the etcd-mesos repository.',
     ].join('\n'),
     postUninstallNotes:

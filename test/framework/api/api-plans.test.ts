@@ -3,7 +3,7 @@ import type { SubmitCommand } from '../../../src/framework/api/api-commands.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
 import type { CommandAnswer } from '../../../src/reconcile/command-answers.ts';
 import { sampleView } from '../sample-view.ts';
-import { ACCEPTED, apiOf, bodyOf, FAR, get, NEAR, PHASE } from './api-fixture.ts';
+import { ACCEPTED, AS_OWNER, apiOf, bodyOf, FAR, get, NEAR, PHASE } from './api-fixture.ts';
 
 describe('plans', () => {
   const plan = (status: PublishedView['plans'][number]['status']): PublishedView['plans'][number] => ({
@@ -30,15 +30,15 @@ describe('plans', () => {
   test('that do not exist return 404', async () => {
     expect((await get(sampleView(), '/v1/plans/nope')).status).toBe(404);
     expect(
-      (await apiOf(sampleView()).request('/v1/plans/nope/continue', { method: 'POST' }, NEAR)).status,
+      (await apiOf(sampleView()).request('/v1/plans/nope/continue', { ...AS_OWNER, method: 'POST' }, NEAR)).status,
     ).toBe(404);
   });
 
-  test('can be continued from the scheduler’s machine, but not from others without a token', async () => {
+  test('can be continued with a token, but not without one', async () => {
     const app = apiOf(sampleView({ plans: [plan('WAITING')] }));
     const path = 'http://127.0.0.1/v1/plans/deploy/continue';
     expect((await app.request(path, { method: 'POST' }, FAR)).status).toBe(403);
-    const answer = await app.request(path, { method: 'POST' }, NEAR);
+    const answer = await app.request(path, { ...AS_OWNER, method: 'POST' }, NEAR);
     expect([answer.status, await answer.json()]).toEqual([
       200,
       { message: 'Received cmd: continue', detail: 'accepted' },
@@ -61,7 +61,7 @@ describe('plans', () => {
       return ACCEPTED(command);
     };
     const app = apiOf(view, { submit });
-    const answer = await app.request(`http://127.0.0.1/v1/plans/update/${path}`, { method: 'POST' }, NEAR);
+    const answer = await app.request(`http://127.0.0.1/v1/plans/update/${path}`, { ...AS_OWNER, method: 'POST' }, NEAR);
     expect(answer.status).toBe(200);
     expect(commands).toEqual([{ kind: 'plan', plan: 'update', verb, step, force: false, by: '127.0.0.1' }]);
   });
@@ -79,7 +79,7 @@ describe('plans', () => {
     const view = sampleView({ plans: [{ ...plan('WAITING'), name: 'update', phases: [PHASE] }] });
     const answer = await apiOf(view).request(
       `http://127.0.0.1/v1/plans/update/${path}`,
-      { method: 'POST' },
+      { ...AS_OWNER, method: 'POST' },
       NEAR,
     );
     expect(answer.status).toBe(status);
@@ -90,7 +90,7 @@ describe('plans', () => {
     const ask = async (answer: CommandAnswer) =>
       await apiOf(sampleView({ plans: [plan('WAITING')] }), {
         submit: () => Promise.resolve(answer),
-      }).request('http://127.0.0.1/v1/plans/deploy/start', { method: 'POST' }, NEAR);
+      }).request('http://127.0.0.1/v1/plans/deploy/start', { ...AS_OWNER, method: 'POST' }, NEAR);
     const refused = await ask({ outcome: 'refused', message: 'not that', hint: 'But this.' });
     expect([refused.status, await refused.json()]).toEqual([409, { error: 'not that', hint: 'But this.' }]);
     const already = await ask({ outcome: 'already', message: 'long ago' });
@@ -102,7 +102,7 @@ describe('plans', () => {
 
   test('an uninstall must say whether the data may be destroyed', async () => {
     const ask = (body: string) =>
-      apiOf(sampleView()).request('http://127.0.0.1/v1/uninstall', { method: 'POST', body }, NEAR);
+      apiOf(sampleView()).request('http://127.0.0.1/v1/uninstall', { ...AS_OWNER, method: 'POST', body }, NEAR);
     expect((await ask('{}')).status).toBe(400);
     expect((await ask('not json')).status).toBe(400);
     expect(await (await ask('{"destroyData":true}')).json()).toEqual({
@@ -119,7 +119,7 @@ describe('plans', () => {
       const body = JSON.stringify({ destroyData: true, discardUnarchived });
       await apiOf(sampleView(), { submit }).request(
         'http://127.0.0.1/v1/uninstall',
-        { method: 'POST', body },
+        { ...AS_OWNER, method: 'POST', body },
         NEAR,
       );
     }
@@ -133,7 +133,7 @@ describe('plans', () => {
     const cancel = async (view: PublishedView) => {
       const submit: SubmitCommand = (command) => ACCEPTED(command).finally(() => submitted.push(command));
       const api = apiOf(view, { submit });
-      return await api.request('http://127.0.0.1/v1/uninstall/cancel', { method: 'POST' }, NEAR);
+      return await api.request('http://127.0.0.1/v1/uninstall/cancel', { ...AS_OWNER, method: 'POST' }, NEAR);
     };
     expect((await cancel(sampleView())).status).toBe(200);
     expect(submitted).toMatchObject([{ kind: 'cancel-uninstall' }]);
@@ -149,7 +149,7 @@ describe('plans', () => {
     };
     const forget = async (uninstall: PublishedView['uninstall']) => {
       const api = apiOf(sampleView({ uninstall }), { forgetUninstall });
-      const response = await api.request('http://127.0.0.1/v1/uninstall/forget', { method: 'POST' }, NEAR);
+      const response = await api.request('http://127.0.0.1/v1/uninstall/forget', { ...AS_OWNER, method: 'POST' }, NEAR);
       return [response.status, calls];
     };
     expect(await forget(null)).toEqual([200, 0]);
