@@ -30,7 +30,8 @@ describe('plans', () => {
   test('that do not exist return 404', async () => {
     expect((await get(sampleView(), '/v1/plans/nope')).status).toBe(404);
     expect(
-      (await apiOf(sampleView()).request('/v1/plans/nope/continue', { ...AS_OWNER, method: 'POST' }, NEAR)).status,
+      (await apiOf(sampleView()).request('/v1/plans/nope/continue', { ...AS_OWNER, method: 'POST' }, NEAR))
+        .status,
     ).toBe(404);
   });
 
@@ -61,7 +62,11 @@ describe('plans', () => {
       return ACCEPTED(command);
     };
     const app = apiOf(view, { submit });
-    const answer = await app.request(`http://127.0.0.1/v1/plans/update/${path}`, { ...AS_OWNER, method: 'POST' }, NEAR);
+    const answer = await app.request(
+      `http://127.0.0.1/v1/plans/update/${path}`,
+      { ...AS_OWNER, method: 'POST' },
+      NEAR,
+    );
     expect(answer.status).toBe(200);
     expect(commands).toEqual([{ kind: 'plan', plan: 'update', verb, step, force: false, by: '127.0.0.1' }]);
   });
@@ -102,7 +107,11 @@ describe('plans', () => {
 
   test('an uninstall must say whether the data may be destroyed', async () => {
     const ask = (body: string) =>
-      apiOf(sampleView()).request('http://127.0.0.1/v1/uninstall', { ...AS_OWNER, method: 'POST', body }, NEAR);
+      apiOf(sampleView()).request(
+        'http://127.0.0.1/v1/uninstall',
+        { ...AS_OWNER, method: 'POST', body },
+        NEAR,
+      );
     expect((await ask('{}')).status).toBe(400);
     expect((await ask('not json')).status).toBe(400);
     expect(await (await ask('{"destroyData":true}')).json()).toEqual({
@@ -149,7 +158,11 @@ describe('plans', () => {
     };
     const forget = async (uninstall: PublishedView['uninstall']) => {
       const api = apiOf(sampleView({ uninstall }), { forgetUninstall });
-      const response = await api.request('http://127.0.0.1/v1/uninstall/forget', { ...AS_OWNER, method: 'POST' }, NEAR);
+      const response = await api.request(
+        'http://127.0.0.1/v1/uninstall/forget',
+        { ...AS_OWNER, method: 'POST' },
+        NEAR,
+      );
       return [response.status, calls];
     };
     expect(await forget(null)).toEqual([200, 0]);
