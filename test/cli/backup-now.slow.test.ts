@@ -17,6 +17,8 @@ type Answer = readonly [status: number, body: unknown];
 async function schedulerOf(answers: Readonly<Record<string, readonly Answer[]>>) {
   const asked: string[] = [];
   const server = createServer((request, response) => {
+    if (request.url === '/v1/token-file') return void response.writeHead(404, { connection: 'close' }).end();
+
     const path = `${request.method} ${request.url}`;
     const before = asked.filter((one) => one.startsWith(path)).length;
     const [status, body] = answers[path]?.[before] ??

@@ -33,6 +33,8 @@ async function schedulerOf(
     return { body: views[Math.min(shown, views.length) - 1] };
   };
   const server = createServer((request, response) => {
+    if (request.url === '/v1/token-file') return void response.writeHead(404, { connection: 'close' }).end();
+
     const { status = 200, body } = answerTo(request);
     response.writeHead(status, { connection: 'close' }).end(JSON.stringify(body));
   });

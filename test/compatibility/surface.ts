@@ -96,17 +96,20 @@ async function exitCodes(): Promise<string[]> {
   return (await Promise.all(all)).flat();
 }
 
-/** Lists the status code and JSON fields that each route returns for a healthy cluster. */
+/** Lists the status code and JSON fields that each route returns for a healthy cluster, with and without a token. */
 async function routes(): Promise<string[]> {
   const api = sampleApi();
   const loopback = { remoteAddress: '127.0.0.1' };
   const list = (await (await api.request('/', {}, loopback)).json()) as {
     readonly routes: readonly { readonly method: string; readonly path: string }[];
   };
-  const all = list.routes.map(async ({ method, path }) => {
+  const requests = list.routes.flatMap((route) =>
+    [{}, AS_OWNER.headers].map((headers) => ({ ...route, headers })),
+  );
+  const all = requests.map(async ({ method, path, headers }) => {
     const filled = path.replace(/:\w+/g, (parameter) => PARAMETERS[parameter] ?? 'unknown');
     const body = method === 'GET' ? {} : { body: BODIES[path] ?? '' };
-    const response = await api.request(filled, { ...AS_OWNER, method, ...body }, loopback);
+    const response = await api.request(filled, { method, headers, ...body }, loopback);
     const isJson = response.headers.get('content-type')?.startsWith('application/json') === true;
     const found = isJson ? fieldsOf(await response.json()) : [];
     return [
@@ -114,7 +117,7 @@ async function routes(): Promise<string[]> {
       ...found.map((field) => `${method} ${path}: has ${field}`),
     ];
   });
-  return (await Promise.all(all)).flat();
+  return [...new Set((await Promise.all(all)).flat())];
 }
 
 function sampleApi(): ReturnType<typeof createApi> {
