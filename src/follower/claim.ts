@@ -7,6 +7,7 @@ import { putRaftPosition } from '../backup/follow/raft-position.ts';
 import { type Archive, beginEpoch, type Epoch } from '../backup/log/archive.ts';
 import { LogWriter, type LogWriterOptions } from '../backup/log/log-writer.ts';
 import { putSign } from '../backup/log/sign-of-life.ts';
+import { keepEndMark } from '../backup/log/watch-mark.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
 import { settleSpool } from '../framework/archiving/kept-spool.ts';
@@ -166,6 +167,7 @@ export async function endEpoch(
   const number = epoch.document.epoch;
 
   await settleSpool({ ...context, archive, epoch: number + 1 }, null, signal);
+  await keepEndMark(archive, epoch, signal);
   await pinEpochEnd({ ...context, archive, withScratch: context.access.withScratch }, number, signal);
 }
 

@@ -2,11 +2,13 @@ import type { Clock, Ids } from '../../base/ports.ts';
 import { FINAL_FULL_REASON } from '../../protocol/released-sentences.ts';
 import { laterOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
+import { isFollowed } from '../follow/follower-names.ts';
 import type { EpochDocument } from '../format/documents.ts';
 import { fullDataKey, fullKey, fullsPrefix } from '../format/object-keys.ts';
 import { type Archive, beginEpoch, type Epoch, loadEpoch } from '../log/archive.ts';
 import { byRevision, type Full, lossOfData, revisionOf, scanFulls } from '../log/full.ts';
 import { findLogEnd } from '../log/log-end.ts';
+import { copyEndMark } from '../log/watch-mark.ts';
 import { isUnread } from '../store/unreadable-parts.ts';
 import { paced, type Rest } from '../upkeep/pace.ts';
 import type { AskedRetention } from '../upkeep/stored-rule.ts';
@@ -60,8 +62,11 @@ export class EpochCopier {
 
   /** @param signal cancels this call and all later ones */
   static async open(options: CopierOptions, original: Epoch, signal: AbortSignal): Promise<EpochCopier> {
-    const { to: archive, clock, ids } = options;
+    const { from, to: archive, clock, ids } = options;
     const epoch = await beginCopiedEpoch(archive, original, signal);
+    const previous = original.document.epoch - 1;
+    if (isFollowed(from) && previous > 0) await copyEndMark(from, archive, previous, signal);
+
     const log = await CopiedLog.open({ archive, epoch, clock, ids }, signal);
     const copier = new EpochCopier(options, { original, epoch, log }, signal);
     const { sound, damaged } = await scanFulls(archive, epoch, signal, 'recent');

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
  * The layout of an archive:
  *
  *     archive.json                                the archive's ID, owner and format
+ *     ends/<epoch>.json                           what watch.json said when a follower ended that epoch
  *     epochs/<epoch>/epoch.json                   the epoch's cluster ID and parent epoch (written once)
  *     epochs/<epoch>/log/<thousand>/<sequence>    the log segments, numbered consecutively
  *     epochs/<epoch>/packs/<group>/<from>-<to>    in format 3, segments that were moved into one object
@@ -45,6 +46,7 @@ const FOLDER_SEGMENTS = 1000;
 
 export const epochPrefix = (epoch: number): string => `${EPOCHS_PREFIX}${padded(epoch, EPOCH_DIGITS)}/`;
 export const epochKey = (epoch: number): string => `${epochPrefix(epoch)}epoch.json`;
+export const endMarkKey = (epoch: number): string => `ends/${padded(epoch, EPOCH_DIGITS)}.json`;
 export const logPrefix = (epoch: number): string => `${epochPrefix(epoch)}log/`;
 export const fullsPrefix = (epoch: number): string => `${epochPrefix(epoch)}fulls/`;
 export const fullDataKey = (epoch: number, full: string): string => `${fullsPrefix(epoch)}${full}/data`;

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { etcdId, uint64Text } from '../../protocol/identifiers.ts';
 import { encodeDocument } from '../format/documents.ts';
-import { WATCH_KEY } from '../format/object-keys.ts';
+import { endMarkKey, WATCH_KEY } from '../format/object-keys.ts';
 import { type Archive, type Epoch, reopenArchive } from './archive.ts';
 import { readSideDocument } from './side-document.ts';
 
@@ -25,17 +25,65 @@ const documentSchema = z.strictObject({
 /** Returns `null` if the document is absent, damaged or about another epoch. */
 export async function readWatchMark(
   archive: Archive,
+  epoch: Epoch,
+  signal: AbortSignal,
+): Promise<WatchMark | null> {
+  return await readMark(archive, WATCH_KEY, epoch, signal);
+}
+
+export async function putWatchMark(
+  archive: Archive,
+  epoch: Epoch,
+  mark: WatchMark,
+  signal: AbortSignal,
+): Promise<void> {
+  await putMark(archive, WATCH_KEY, epoch, mark, signal);
+}
+
+/** Keeps the last mark of an epoch that ends, because the next epoch's archiver overwrites it. Safe to repeat. */
+export async function keepEndMark(archive: Archive, epoch: Epoch, signal: AbortSignal): Promise<void> {
+  const { document } = epoch;
+  const mark = (await readWatchMark(archive, epoch, signal)) ?? { revision: 0n, atMs: document.createdAtMs };
+
+  await putMark(archive, endMarkKey(document.epoch), epoch, mark, signal);
+}
+
+/** Returns `null` if the document is absent or damaged. */
+export async function readEndMark(
+  archive: Archive,
+  epoch: Epoch,
+  signal: AbortSignal,
+): Promise<WatchMark | null> {
+  return await readMark(archive, endMarkKey(epoch.document.epoch), epoch, signal);
+}
+
+export async function copyEndMark(
+  from: Archive,
+  to: Archive,
+  epoch: number,
+  signal: AbortSignal,
+): Promise<void> {
+  const key = endMarkKey(epoch);
+  const { document } = await readSideDocument(from, key, documentSchema, signal);
+
+  if (document !== undefined) await to.store.put(key, encodeDocument(document), { ifAbsent: false, signal });
+}
+
+async function readMark(
+  archive: Archive,
+  key: string,
   { document: { epoch, clusterId } }: Epoch,
   signal: AbortSignal,
 ): Promise<WatchMark | null> {
-  const { document } = await readSideDocument(archive, WATCH_KEY, documentSchema, signal);
+  const { document } = await readSideDocument(archive, key, documentSchema, signal);
   if (document?.epoch !== epoch || document.clusterId !== clusterId) return null;
 
   return { revision: BigInt(document.revision), atMs: document.atMs };
 }
 
-export async function putWatchMark(
+async function putMark(
   archive: Archive,
+  key: string,
   { document: { epoch, clusterId } }: Epoch,
   { revision, atMs }: WatchMark,
   signal: AbortSignal,
@@ -44,5 +92,5 @@ export async function putWatchMark(
   await reopenArchive(archive, signal);
 
   const document = { format: FORMAT, version: 1, epoch, clusterId, revision: String(revision), atMs };
-  await archive.store.put(WATCH_KEY, encodeDocument(document), { ifAbsent: false, signal });
+  await archive.store.put(key, encodeDocument(document), { ifAbsent: false, signal });
 }

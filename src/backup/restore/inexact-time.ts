@@ -1,10 +1,22 @@
 import { command, sentences } from '../../base/message.ts';
+import { LATE_MS } from '../archiver/write-periods.ts';
 import { ArchiveError } from '../errors.ts';
+import { isFollowed } from '../follow/follower-names.ts';
 import { receivedAtMs } from '../format/batch.ts';
 import type { WriteTime } from '../format/write-time.ts';
 import type { Archive } from '../log/archive.ts';
+import { revisionOf } from '../log/full.ts';
 import type { Moment } from '../log/log-moments.ts';
-import { type Ancestry, isLogged, readLogs } from './ancestry.ts';
+import { readEndMark } from '../log/watch-mark.ts';
+import {
+  type Ancestry,
+  epochAtTime,
+  findAncestry,
+  isLogged,
+  readLogs,
+  timeOfRevision,
+  withAllFulls,
+} from './ancestry.ts';
 import { isShownUnchanged, raisedFrom } from './gap-at-time.ts';
 import { RestoreError } from './restore-error.ts';
 import { timeText } from './restore-target.ts';
@@ -104,6 +116,55 @@ export async function refuseUnwatched(
 ): Promise<void> {
   const writes = await findUnwatchedWrites(archive, ancestry, moment, signal);
   if (writes !== null) throw new UnwatchedTimeError(moment.atMs, ancestry.epoch.document.epoch, writes);
+}
+
+/** Like {@link epochAtTime}, for a time that must mean a single moment. */
+export async function certainEpochAt(
+  archive: Archive,
+  atMs: number,
+  signal: AbortSignal,
+): Promise<number | null> {
+  const epoch = await epochAtTime(archive, atMs, signal);
+  if (epoch !== null && isFollowed(archive))
+    await refuseBetweenEpochs(archive, await findAncestry(archive, epoch, signal), atMs, signal);
+
+  return epoch;
+}
+
+/**
+ * A follower begins an epoch when it finds another history, and etcd may have had that since it was last seen. Rejects if
+ * the time lies in that period, unless etcd was found without any write.
+ * @param ancestry of an epoch that has a successor
+ */
+async function refuseBetweenEpochs(
+  archive: Archive,
+  ancestry: Ancestry,
+  atMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  const { head } = ancestry;
+  const mark = await readEndMark(archive, ancestry.epoch, signal);
+  if (mark === null) return;
+
+  const written = await timeOfRevision(archive, ancestry, head, signal);
+  const seenMs = Math.max(written?.atMs ?? 0, mark.revision <= head ? mark.atMs : 0);
+  if (atMs <= seenMs + LATE_MS || isShownUnchanged(ancestry, { revision: head, atMs })) return;
+
+  const { epoch } = ancestry.epoch.document;
+  const next = await withAllFulls(archive, await findAncestry(archive, epoch + 1, signal), signal);
+  const [first = 1n] = next.fulls.map(revisionOf);
+  if (first === 1n) return;
+
+  throw new RestoreError(
+    'unreachable',
+    `${timeText(atMs)} could lie in epoch ${epoch} or ${epoch + 1}: no archiver was watching between ` +
+      `${timeText(seenMs)} and ${timeText(next.epoch.document.createdAtMs)}, and etcd was emptied, restored or replaced in that period`,
+    {
+      hint:
+        `Specify a revision instead of the time: ${head} with --epoch ${epoch} is the last before that period, ` +
+        `and ${first} with --epoch ${epoch + 1} the first after it.`,
+    },
+  );
 }
 
 export function ambiguous(atMs: number, candidates: readonly Moment[]): RestoreError {

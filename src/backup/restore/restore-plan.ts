@@ -11,7 +11,6 @@ import { describeHole } from '../log/log-runs.ts';
 import {
   type Ancestry,
   assertEndIsRead,
-  epochAtTime,
   findAncestry,
   isLogged,
   olderFulls,
@@ -22,7 +21,7 @@ import {
 } from './ancestry.ts';
 import type { RestoreProgram } from './data-directory.ts';
 import { findGapAfter } from './gap-at-time.ts';
-import { ambiguous, refuseUnwatched } from './inexact-time.ts';
+import { ambiguous, certainEpochAt, refuseUnwatched } from './inexact-time.ts';
 import { timeOfLastWrite } from './last-write.ts';
 import { withoutLosses } from './losses.ts';
 import { RestoreError } from './restore-error.ts';
@@ -93,7 +92,7 @@ export async function planRestore(
     });
   }
   const epoch =
-    options.epoch ?? (target.kind === 'time' ? await epochAtTime(archive, target.atMs, signal) : null);
+    options.epoch ?? (target.kind === 'time' ? await certainEpochAt(archive, target.atMs, signal) : null);
   const recent = await findAncestry(archive, epoch, signal);
   const known = hasBackupBy(recent, target) ? recent : await withAllFulls(archive, recent, signal);
   const thinned = await thinnedBackupAt(archive, known, target, signal);
