@@ -1,5 +1,5 @@
 import type { ChangedKeys } from './history/changed-keys.ts';
-import { changeOf, type Pair } from './history/entry.ts';
+import { changeOf, type Entry, type Pair } from './history/entry.ts';
 import { isMarked } from './kubernetes/objects.ts';
 import { storedObjectOf } from './kubernetes/stored-objects.ts';
 import type { TracedKeys } from './reading/traced-keys.ts';
@@ -34,12 +34,20 @@ export type Treatment =
   /** The write would do harm, or Kubernetes would delete the object again. */
   | 'unsafe';
 
+/** The end of the period whose changes are taken back. */
+export interface Until {
+  readonly revision: bigint;
+  readonly existed: ChangedKeys;
+  /** Whether an object still asks for what it was changed to in the period, whatever its controller has written since. */
+  readonly isStillDesired: (past: Entry | null, present: Entry) => boolean;
+}
+
 /** What decides over a key, apart from its two values. */
 export interface Choices {
   readonly overwrite: boolean;
   readonly prune: boolean;
   /** Limits the undo to the keys that changed up to a revision, and have not changed since. */
-  readonly until: { readonly revision: bigint; readonly existed: ChangedKeys } | null;
+  readonly until: Until | null;
   /** Set if the past values are those that the keys had when their deletion began. */
   readonly deletions: Pick<TracedKeys, 'find'> | null;
   /** The keys whose mark this undo has removed already. */
@@ -56,7 +64,8 @@ export function treatmentOf(pair: Pair, choices: Choices, etcdPrefixes: readonly
   if (changeOf(pair) === null) return 'same';
   if (after === null) return until?.existed(key) === true ? 'changedLater' : 'bringBack';
 
-  const isLater = until !== null && after.modRevision > until.revision;
+  const isLater =
+    until !== null && after.modRevision > until.revision && !until.isStillDesired(before, after);
   if (before === null) {
     if (isLater) return 'changedLater';
     return prune ? 'prune' : 'newer';

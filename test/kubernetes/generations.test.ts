@@ -33,7 +33,7 @@ async function operate(api: KubeClient, till: Map<string, number>): Promise<void
     till.set(name, coupon.spec.percent);
     await api.json('PUT', `${COUPONS}/${name}/status`, {
       ...coupon,
-      status: { observedGeneration: generation },
+      status: { observedGeneration: generation, message: `generation ${generation} is in the till` },
     });
   }
 }
@@ -78,6 +78,10 @@ test('an operator that skips an observed generation does its work again, once', 
   await trial.archived();
   const summary = await runCli(['backup', 'log', '--summary', '--from', to], trial.environment);
   expect(summary.stdout).toMatch(/default\/edited .*\(back to an earlier value\)\n\n.*\(undone already\)/);
+
+  const inverse = await runUndo(trial, /To undo this:\n +(.*)/.exec(first.output)?.[1] ?? '');
+  await operate(api, till);
+  expect(Object.fromEntries(till), inverse.output).toEqual({ edited: 100 });
 });
 
 const WORKLOADS = ['deployment/web', 'statefulset/db', 'daemonset/agent'];

@@ -16,6 +16,12 @@ function coupon(percent: number, generation: number, observed = generation): str
   return object('spring', [], { spec: { percent }, status }, { generation, managedFields });
 }
 
+/** A coupon whose operator has written more than an acknowledgement. */
+function reconciled(percent: number, generation: number, note: string): string {
+  const status = { note, observedGeneration: generation };
+  return object('spring', [], { spec: { percent }, status }, { generation });
+}
+
 function agent(image: string, generation: number, counter: number): string {
   const annotations = { [COUNTER]: String(counter) };
   return object('agent', [], { spec: { template: { image } } }, { generation, annotations });
@@ -44,6 +50,39 @@ test('a second run writes nothing, also after the operator has acknowledged the 
 
   expect([atOnce, later].map(({ plan }) => [...plan.treatments.keys()])).toEqual([['same'], ['same']]);
   expect(storyOf(cluster)).toEqual(story);
+});
+
+test('a second run leaves the status with which the operator has answered the first', async () => {
+  const cluster = await shopWith({ [COUPON]: reconciled(10, 1, 'first') });
+  const to = write(cluster, reconciled(100, 2, 'second'));
+  await cluster.undo(ALL, { to, overwrite: true });
+  write(cluster, reconciled(10, 3, 'third'));
+
+  await cluster.undo(ALL, { to, overwrite: true });
+  expect(cluster.valueAt(at(COUPON))).toBe(reconciled(10, 3, 'third'));
+});
+
+test('a status that was changed within one generation is reverted', async () => {
+  const cluster = await shopWith({ [COUPON]: reconciled(10, 1, 'good') });
+  const to = write(cluster, reconciled(10, 1, 'bad'));
+
+  await cluster.undo(ALL, { to, overwrite: true });
+  expect(cluster.valueAt(at(COUPON))).toContain('good');
+});
+
+test.for([
+  { past: reconciled(10, 1, 'a'), now: reconciled(20, 2, 'c'), treatment: 'revert' },
+  { past: null, now: reconciled(20, 2, 'c'), treatment: 'prune' },
+  { past: reconciled(10, 1, 'a'), now: reconciled(30, 3, 'c'), treatment: 'changedLater' },
+  { past: reconciled(20, 2, 'a'), now: reconciled(20, 2, 'c'), treatment: 'changedLater' },
+])('a later status keeps --until from no edit or creation: %# $treatment', async (each) => {
+  const cluster = await shopWith(each.past === null ? {} : { [COUPON]: each.past });
+  const to = write(cluster, reconciled(20, 2, 'b'));
+  const until = String(cluster.revision);
+  write(cluster, each.now);
+
+  const { plan } = await cluster.undo(ALL, { to, until, overwrite: true, prune: true });
+  expect([...plan.treatments.keys()]).toEqual([each.treatment]);
 });
 
 test('a deleted object gets a generation above its last archived one, also after --until', async () => {

@@ -5,7 +5,7 @@ import type { WorkDirectory } from '../../backup/restore/work-directory.ts';
 import { ETCD_PREFIX_DEFAULT } from '../kubernetes/keys.ts';
 import type { ObjectName } from '../kubernetes/names.ts';
 import { changedKeysIn } from './changed-keys.ts';
-import { etcdPrefixesAt, type HistoryItem, historyOf, type Reading } from './changes.ts';
+import { etcdPrefixesAt, type HistoryItem, historyOf, type Reading, revisionsIn } from './changes.ts';
 import type { PastKeys } from './keys-at.ts';
 import { type ValueVisitor, visitLaterValues } from './later-values.ts';
 import { type Scope, type Selection, selectionOf } from './selection.ts';
@@ -110,6 +110,6 @@ export async function mayDiffer(
     return selection;
   const ancestry = await withHoles(history.archive, to.ancestry, span, history.signal);
   if (!ancestry.runs.some(({ after, last }) => after <= span.after && span.last <= last)) return selection;
-  const changed = await changedKeysIn(span, ancestry, selection, history);
+  const changed = await changedKeysIn(revisionsIn(span, ancestry, selection, history));
   return { ...selection, has: (key) => changed(key) !== null };
 }

@@ -1,5 +1,5 @@
 import type { Fields } from './fields.ts';
-import { TEMPLATE_GENERATION } from './generations.ts';
+import { COUNTERS } from './generations.ts';
 import type { ObjectKey } from './keys.ts';
 import { hasStatus } from './kinds.ts';
 
@@ -24,8 +24,6 @@ export interface Authorship {
 
 const SYSTEM_MANAGER =
   /^(kube-(apiserver|controller-manager|scheduler)|kubelet|k3s|clusterrole-aggregation-controller|api-priority-and-fairness.*)$/;
-/** The annotations in which Kubernetes counts templates. */
-const COUNTERS = ['deployment.kubernetes.io/revision', TEMPLATE_GENERATION];
 
 export function readAuthorship(object: ObjectKey, stored: Fields): Authorship {
   let content = stored.checksum(0, hasStatus(object) ? ['metadata:1', 'status:3'] : ['metadata:1']);

@@ -1,6 +1,7 @@
+import { hash } from 'node:crypto';
 import { laterOf } from '../../backup/backend/revision-key.ts';
 import { encodeFields } from '../../etcd/protobuf.ts';
-import { type Edit, editValue, isProtobuf, remove, replace } from './edit-value.ts';
+import { type Edit, editValue, filter, isProtobuf, remove, replace } from './edit-value.ts';
 import { Fields } from './fields.ts';
 import type { ObjectKey } from './keys.ts';
 import { hasStatus } from './kinds.ts';
@@ -14,7 +15,9 @@ import { CLAIMS, NODES, SERVICES, VOLUMES } from './types.ts';
 
 const GENERATION = 'metadata:1.generation:7';
 /** A DaemonSet takes a pod that has this number for up to date, whatever its template. */
-export const TEMPLATE_GENERATION = 'deprecated.daemonset.template.generation';
+const TEMPLATE_GENERATION = 'deprecated.daemonset.template.generation';
+/** The annotations in which Kubernetes counts templates. */
+export const COUNTERS = ['deployment.kubernetes.io/revision', TEMPLATE_GENERATION];
 
 /** The number of `observedGeneration` in the protobuf of a status. */
 const OBSERVED_FIELDS: ReadonlyMap<string, number> = new Map([
@@ -49,17 +52,33 @@ export function withNextGeneration(value: Buffer, highest: bigint): Buffer {
 }
 
 /** What is compared of an object. It lacks the generation, and what a controller writes just to acknowledge one. */
-export function withoutGeneration({ resource }: ObjectKey, value: Buffer): Buffer {
+export function withoutGeneration(object: ObjectKey, value: Buffer): Buffer {
   if (generationOf(value) === 0n) return value;
 
-  const number = OBSERVED_FIELDS.get(resource);
-  const edits = [
-    remove(GENERATION),
-    remove(`status:3.observedGeneration${number === undefined ? '' : `:${number}`}`),
-    remove('status.conditions.observedGeneration'),
-    remove('metadata:1.managedFields:17.time:4'),
-  ];
+  const edits = [GENERATION, ...observedPaths(object), 'metadata:1.managedFields:17.time:4'].map(remove);
   return readFrom(value, () => editValue(value, edits)) ?? value;
+}
+
+/**
+ * A digest of what clients have asked for in an object. It lacks all that a controller writes in answer to a generation.
+ * Returns `null` if the object has no generation.
+ */
+export function desiredStateOf(object: ObjectKey, value: Buffer): string | null {
+  if (generationOf(value) === 0n) return null;
+
+  const edits = [remove(GENERATION), remove('metadata:1.managedFields:17'), ...counterRemovals(value)];
+  if (hasStatus(object)) edits.push(remove('status:3'));
+  return hash('sha256', readFrom(value, () => editValue(value, edits)) ?? value, 'base64');
+}
+
+/** Whether a later generation asks for the same as `past`, and its controller has answered it. */
+export function isReconciledAgain(object: ObjectKey, past: Buffer, present: Buffer): boolean {
+  const generation = generationOf(present);
+  if (generation <= generationOf(past)) return false;
+
+  const observed = readFrom(present, (stored) => observedPaths(object).flatMap((path) => stored.texts(path)));
+  if (!observed?.includes(String(generation))) return false;
+  return desiredStateOf(object, past) === desiredStateOf(object, present);
 }
 
 /**
@@ -79,6 +98,30 @@ export function withTemplateGeneration(
 
   const generation = then.sum === now.sum ? now.generation : laterOf(then.generation, now.generation) + 1n;
   return editValue(past, [annotationEdit(past, String(generation))]);
+}
+
+function observedPaths({ resource }: ObjectKey): string[] {
+  const number = OBSERVED_FIELDS.get(resource);
+  return [
+    `status:3.observedGeneration${number === undefined ? '' : `:${number}`}`,
+    'status.conditions.observedGeneration',
+  ];
+}
+
+function counterRemovals(value: Buffer): Edit[] {
+  if (!isProtobuf(value))
+    return COUNTERS.map((name) => ({
+      path: ['metadata', 'annotations', name],
+      isList: false,
+      change: () => [],
+    }));
+
+  return [
+    filter(
+      'metadata:1.annotations:12',
+      (pair) => !COUNTERS.includes(new Fields(pair).texts('key:1')[0] ?? ''),
+    ),
+  ];
 }
 
 function readTemplate(set: Fields): { readonly sum: number | undefined; readonly generation: bigint } {

@@ -2,7 +2,7 @@ import type { UndoClient } from '../../etcd/undo-port.ts';
 import { changeOf, type Entry, type Pair, pairsOf } from '../history/entry.ts';
 import { namedBy } from '../history/selection.ts';
 import { countKey, type KeyCount } from '../key-counts.ts';
-import { withoutGeneration, withTemplateGeneration } from '../kubernetes/generations.ts';
+import { isReconciledAgain, withoutGeneration, withTemplateGeneration } from '../kubernetes/generations.ts';
 import type { Step } from '../kubernetes/misfits.ts';
 import { hasOwner, isMarked } from '../kubernetes/objects.ts';
 import { type Reach, type StoredObject, storedObjectOf } from '../kubernetes/stored-objects.ts';
@@ -143,6 +143,8 @@ function continuedValue(object: StoredObject, past: Buffer, present: Buffer): Bu
 }
 
 function isAsWanted({ before, after, wanted }: Difference): boolean {
+  if (before && after && wanted && isReconciledAgain(wanted, before.value, after.value)) return true;
+
   const compared = (entry: Entry | null): Entry | null =>
     entry && wanted ? { ...entry, value: withoutGeneration(wanted, entry.value) } : entry;
   return changeOf({ before: compared(before), after: compared(after) }) === null;

@@ -1,13 +1,14 @@
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import { changedKeysIn } from '../history/changed-keys.ts';
-import { revisionsIn } from '../history/changes.ts';
+import { type RevisionChanges, revisionsIn } from '../history/changes.ts';
 import { type Entry, pairsOf } from '../history/entry.ts';
 import { type PastKeys, spool } from '../history/keys-at.ts';
 import { COMPARED_REVISIONS_MAX } from '../history/later-values.ts';
 import type { Selection } from '../history/selection.ts';
+import { desiredStateOf } from '../kubernetes/generations.ts';
 import { objectKeyOf } from '../kubernetes/keys.ts';
 import type { UndoRequest } from '../request.ts';
-import type { Choices } from '../treatment.ts';
+import type { Choices, Until } from '../treatment.ts';
 import { nameKey, type OtherValue, type OtherValues } from './other-values.ts';
 import { digestOf, findSecondLives } from './second-lives.ts';
 import { type KeyDeletion, type TracedKeys, type TraceOptions, tracePeriod } from './traced-keys.ts';
@@ -69,15 +70,41 @@ async function keysAtPoint(options: TraceOptions, past: PastKeys, request: UndoR
     if (deletion?.isChanged) nameKey(others, { why: 'changed', key, revision: deletion.before });
   };
 
-  let until: WantedKeys['until'] = null;
-  if (revision !== null)
-    until = {
-      revision,
-      existed: await changedKeysIn({ after, last: revision }, ancestry, selection, history),
-    };
+  const until =
+    revision === null
+      ? null
+      : await readUntil(
+          revisionsIn({ after, last: revision }, ancestry, selection, history),
+          revision,
+          options,
+        );
 
   const close = async (): Promise<void> => undefined;
   return { past, selection, until, deletions: null, others, notCompared: keys.problem, onWrite, close };
+}
+
+async function readUntil(
+  period: AsyncIterable<RevisionChanges>,
+  revision: bigint,
+  { etcdPrefixes }: TraceOptions,
+): Promise<Until> {
+  const desiredIn = ({ key, value }: Pick<Entry, 'key' | 'value'>): string | null => {
+    const object = objectKeyOf(key, etcdPrefixes);
+    return object && desiredStateOf(object, value);
+  };
+
+  const atEnd = new Map<string, string>();
+  const existed = await changedKeysIn(period, (change) => {
+    const desired = desiredIn(change);
+    if (desired === null) atEnd.delete(change.key.toString());
+    else atEnd.set(change.key.toString(), desired);
+  });
+
+  const isStillDesired = (past: Entry | null, present: Entry): boolean => {
+    const desired = atEnd.get(present.key.toString());
+    return desired === desiredIn(present) && (past === null || desired !== desiredIn(past));
+  };
+  return { revision, existed, isStillDesired };
 }
 
 /** Selects the keys whose deletion began in the period, each with the value that it had then. */
@@ -153,7 +180,7 @@ async function keysBeforeDeletion(
   return {
     past: values(),
     selection: wanted,
-    until: revision === null ? null : { revision, existed },
+    until: revision === null ? null : { revision, existed, isStillDesired: () => false },
     deletions: keys,
     others,
     notCompared: secondLives.problem,
