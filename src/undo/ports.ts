@@ -42,6 +42,11 @@ export interface UndoPorts extends ClusterPorts {
   readonly target: TargetKind;
 }
 
+export interface SnapshotPorts extends ClusterPorts {
+  /** Those of the configured archive's epochs. Empty if there is none that can be read. */
+  archivedClusterIds(): Promise<readonly string[]>;
+}
+
 export interface PlannedStop {
   readonly scope: Scope;
   readonly point: RestorePlan;

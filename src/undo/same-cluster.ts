@@ -1,6 +1,6 @@
-import { scanEpochs } from '../backup/log/archive.ts';
+import { type Archive, scanEpochs } from '../backup/log/archive.ts';
 import type { Snapshot } from './history/snapshot.ts';
-import type { ClusterPorts, UndoPorts } from './ports.ts';
+import type { SnapshotPorts, UndoPorts } from './ports.ts';
 import type { UndoRequest } from './request.ts';
 import { UndoError } from './undo-error.ts';
 
@@ -18,8 +18,7 @@ export async function checkArchiveCluster(request: UndoRequest, ports: UndoPorts
   const view = await ports.view();
   if (view.archive?.id === archive.id) return;
 
-  const { sound } = await scanEpochs(archive, signal);
-  const recorded = sound.map(({ document }) => document.clusterId);
+  const recorded = await readClusterIds(archive, signal);
   const own = [present, ...(view.earlierClusterIds ?? [])];
   // An archive without an epoch has nothing to write, and the next step says why.
   if (recorded.length === 0 || recorded.some((id) => own.includes(id))) return;
@@ -30,15 +29,27 @@ export async function checkArchiveCluster(request: UndoRequest, ports: UndoPorts
 export async function checkSnapshotCluster(
   request: UndoRequest,
   snapshot: Snapshot,
-  ports: ClusterPorts,
+  ports: SnapshotPorts,
 ): Promise<void> {
   const present = await ports.client.clusterId(snapshot.signal);
   if (isNamed(request, present)) return;
 
   const { earlierClusterIds = [] } = await ports.view();
-  if (await snapshot.mayBeOf([present, ...earlierClusterIds])) return;
+  const mayBeOwn = await snapshot.mayBeOf([present, ...earlierClusterIds]);
+  if (mayBeOwn === null) throw refusal('the snapshot has no members that would tell its cluster', present);
+  if (mayBeOwn) return;
+
+  // Without a scheduler, only the archive remembers the ID from before a restore.
+  const recorded = await ports.archivedClusterIds();
+  if (recorded.includes(present) && (await snapshot.mayBeOf(recorded))) return;
 
   throw refusal('the snapshot has the members of another cluster', present);
+}
+
+/** One for each epoch, the oldest first. */
+export async function readClusterIds(archive: Archive, signal: AbortSignal): Promise<string[]> {
+  const { sound } = await scanEpochs(archive, signal);
+  return sound.map(({ document }) => document.clusterId);
 }
 
 /** The operator's word holds for one cluster, so it also keeps the undo out of the backup's own. */

@@ -11,7 +11,7 @@ export class UndoError extends CodedError<
   | 'namespace-terminating'
   /** The archive does not hold the chosen moment yet, or the values that would be overwritten or deleted. */
   | 'not-archived'
-  /** The backup is another cluster's, and `--into-other-cluster` does not name this one. */
+  /** The backup may be another cluster's, and `--into-other-cluster` does not name this one. */
   | 'wrong-cluster'
   /** The keys might not fit within etcd's quota. */
   | 'over-quota'

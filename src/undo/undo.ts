@@ -1,7 +1,7 @@
 import { describeError } from '../base/errors.ts';
 import { checkStillContinued } from './archive-guard.ts';
 import type { Snapshot } from './history/snapshot.ts';
-import type { ClusterPorts, UndoPorts, UndoReport } from './ports.ts';
+import type { ClusterPorts, SnapshotPorts, UndoPorts, UndoReport } from './ports.ts';
 import { auditEnd, putBack } from './put-back.ts';
 import type { UndoRequest } from './request.ts';
 import { checkArchiveCluster, checkSnapshotCluster } from './same-cluster.ts';
@@ -13,7 +13,7 @@ import { UndoError } from './undo-error.ts';
 export async function runSnapshotUndo(
   request: UndoRequest,
   snapshot: Snapshot,
-  ports: ClusterPorts,
+  ports: SnapshotPorts,
 ): Promise<UndoReport> {
   await checkSnapshotCluster(request, snapshot, ports);
   const selected = await selectInSnapshot(request, snapshot, ports);

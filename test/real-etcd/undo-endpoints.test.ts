@@ -73,6 +73,26 @@ async function expectOnlyMissing(
   expect([code, await cluster.content()]).toEqual([1, ONLY_MISSING_BACK]);
 }
 
+test('a file that restore has written goes only into a cluster that is named', async (context) => {
+  const [cluster, other] = await Promise.all([
+    startExternalCluster(context, binary),
+    startExternalCluster(context, binary),
+  ]);
+  const follower = await follow(context, cluster);
+  await cluster.run(...BEFORE);
+  await follower.stopAt(3n);
+  const file = join(cluster.directory, 'restored.db');
+  await runCli(['restore', `--archive=${follower.archive}`, '--to=3', `--snapshot-file=${file}`]);
+
+  const words = ['backup', 'undo', '/app/gone', `--snapshot=${file}`, `--endpoints=${other.url}`, '--yes'];
+  const consent = `--into-other-cluster ${await other.clusterId()}`;
+  expect(await runCli(words)).toMatchObject({ code: 1, stderr: expect.stringContaining(consent) });
+  expect(await other.content()).toBe('');
+
+  await runCli([...words, ...consent.split(' ')]);
+  expect(await other.content()).toBe('/app/gone old');
+});
+
 test.for(RELEASES)(
   'etcd %s with TLS and users: an undo overwrites, and its last line takes it back',
   async ([, release], context) => {

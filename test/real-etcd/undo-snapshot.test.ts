@@ -6,6 +6,9 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { expect, test } from 'vitest';
+import { beginEpoch } from '../../src/backup/log/archive.ts';
+import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
+import { createArchiveTarget } from '../archive/archiving.ts';
 import { type CliResult, runCli } from '../cli/run-cli.ts';
 import { skipWithout } from '../needs.ts';
 import { object } from '../undo/kube-values.ts';
@@ -97,6 +100,35 @@ test.for(etcdBinaries().map((each) => [each.version.text, each] as const))(
     ]);
   },
 );
+
+test('a snapshot goes into a cluster with a new ID once the configured archive has both', async (context) => {
+  const [old, restored] = await Promise.all([
+    startExternalCluster(context, binary),
+    startExternalCluster(context, binary),
+  ]);
+  await old.run(...BEFORE);
+  const words = [
+    '/app/gone',
+    `--snapshot=${await saveSnapshot(old)}`,
+    `--endpoints=${restored.url}`,
+    '--yes',
+  ];
+  const place = join(old.directory, 'archive');
+  const undo = (): Promise<CliResult> => runCli(['backup', 'undo', ...words], { ETCD_MESOS_ARCHIVE: place });
+  const refusal = { code: 1, stderr: expect.stringContaining('members of another cluster') };
+  expect(await undo()).toMatchObject(refusal);
+
+  const { archive } = await createArchiveTarget(
+    await openDirectoryArchiveStore(place),
+    await old.clusterId(),
+  );
+  expect(await undo()).toMatchObject(refusal);
+
+  const epoch = { epoch: 2, clusterId: await restored.clusterId(), parent: null, atMs: 3 };
+  await beginEpoch(archive, epoch, context.signal);
+  expect(await undo()).toMatchObject({ code: 0 });
+  expect(await restored.content()).toBe('/app/gone old');
+});
 
 test('an object gets a generation above the last one in the snapshot', async (context) => {
   const cluster = await startExternalCluster(context, binary);

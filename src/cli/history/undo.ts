@@ -5,6 +5,7 @@ import { shownLocation } from '../../runtime/archive/snapshot-location.ts';
 import { openExternalTarget } from '../../runtime/history/external-target.ts';
 import { openScheduledTarget, type UndoTarget } from '../../runtime/history/undo.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
 import { fallsShort } from '../../undo/check.ts';
 import type { GivenScope } from '../../undo/history/history.ts';
 import type { ClusterPorts, UndoReport } from '../../undo/ports.ts';
@@ -16,6 +17,7 @@ import { Questions } from '../common/confirm.ts';
 import { prettyJson, printLine } from '../common/output.ts';
 import { connect } from '../common/scheduler-flags.ts';
 import { textOf } from '../common/text-layout.ts';
+import { findClusterIds } from './archived-clusters.ts';
 import { readEtcdAccess } from './endpoint-flags.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { leftOutLines, leftOutOf } from './left-out.ts';
@@ -91,8 +93,11 @@ async function undoInto(target: UndoTarget, scope: GivenScope, flags: UndoFlags)
   if (flags.snapshot !== undefined) {
     const file = { location: flags.snapshot, moment: flags.to, workDir: flags.workDir };
     return await readingSnapshot(file, (snapshot) =>
-      withPorts(snapshot.signal, (ports) => runSnapshotUndo(request, snapshot, ports)),
-    );
+      withPorts(snapshot.signal, (ports) => {
+        const archivedClusterIds = (): Promise<readonly string[]> => findClusterIds(flags, snapshot.signal);
+        return runSnapshotUndo(request, snapshot, { ...ports, archivedClusterIds });
+      }),
+    ).finally(endDespiteHungFiles);
   }
   return await reading(flags, async (history) => {
     await remarkOnEpochs(history, [flags.to, flags.until], flags);

@@ -11,18 +11,18 @@ import { etcdId } from '../../protocol/identifiers.ts';
 /** All groups of 18 members, or those of up to five among 30. They take about a second. */
 const GROUPS_MAX = 2 ** 18;
 
-/** Returns `false` only if the database is known to be from none of these clusters. */
+/** Returns `false` only if the database is known to be from none of these clusters, and `null` if it has no members. */
 export async function mayBeOfCluster(
   { database }: EtcdBackend,
   clusterIds: readonly string[],
-): Promise<boolean> {
+): Promise<boolean | null> {
   const readIds = async (name: Buffer): Promise<string[]> => {
     const pairs = await pairsOf((await database.root.bucket(name)) ?? undefined, String(name));
     return [...pairs.keys()].filter((id) => etcdId.safeParse(id).success);
   };
 
   const living = await readIds(BUCKETS.members);
-  if (living.length === 0) return true;
+  if (living.length === 0) return null;
 
   const known = new Set([...living, ...(await readIds(BUCKETS.membersRemoved))]);
   return mayHaveFounded(

@@ -24,8 +24,8 @@ export interface SnapshotPoint {
 
 export interface Snapshot extends PastState, SnapshotPoint {
   readonly hasChecksum: boolean;
-  /** Returns `false` only if the file is known to be from none of these clusters. */
-  mayBeOf(clusterIds: readonly string[]): Promise<boolean>;
+  /** Returns `false` only if the file is known to be from none of these clusters, and `null` if it has no members. */
+  mayBeOf(clusterIds: readonly string[]): Promise<boolean | null>;
 }
 
 interface SnapshotOptions extends Pick<RestoreOptions, 'work' | 'onProgress' | 'signal'> {
