@@ -311,3 +311,14 @@ describe('a spool on this host', () => {
     expect(unit).toContain(`--state-dir ${UNIT_STATE_DIR}\n`);
   });
 });
+
+test('a refusal from the second location names the --archive for the next command', async (context) => {
+  const site = new TwoLocations(context, 'follower');
+  await site.write('second', 30);
+
+  const { code, stderr } = await site.restore('--to', '40');
+  expect([code, stderr]).toEqual([
+    1,
+    expect.stringContaining(`other command --archive ${site.path('second')}`),
+  ]);
+});

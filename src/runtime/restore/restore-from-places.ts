@@ -21,6 +21,7 @@ import {
 import { ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { assert } from '../../base/assert.ts';
 import { type CodedError, describeError, hasCode } from '../../base/errors.ts';
+import { quote } from '../../base/shell-quote.ts';
 import type { ArchiveLocation } from '../archive/archive-place.ts';
 import {
   type BackupPlaces,
@@ -154,6 +155,10 @@ function asSource(location: OpenLocation<Finding>): Source {
 /** Returns the error of the first location that could be read, or else of the first. */
 function refuse({ open, failed }: Sight<Finding>, onNote: PlacesControl['onNote']): CodedError<string> {
   const [leading, ...others] = open;
+  // A command in the hint is completed for the first location.
+  if (leading?.name === 'second')
+    onNote(`${describeLocation(leading)} is used. Give any other command --archive ${quote(leading.place)}`);
+
   for (const other of others) {
     const { refusal } = other.found;
     const why = refusal === null ? 'it lags behind the first' : describeError(refusal);
