@@ -114,7 +114,8 @@ test('a snapshot goes into a cluster with a new ID once the configured archive h
     '--yes',
   ];
   const place = join(old.directory, 'archive');
-  const undo = (): Promise<CliResult> => runCli(['backup', 'undo', ...words], { ETCD_MESOS_ARCHIVE: place });
+  write(join(old.directory, 'follower.json'), JSON.stringify({ endpoints: restored.url, archive: place }));
+  const undo = (): Promise<CliResult> => runCli(['backup', 'undo', ...words, `--config=${old.directory}`]);
   const refusal = { code: 1, stderr: expect.stringContaining('members of another cluster') };
   expect(await undo()).toMatchObject(refusal);
 
