@@ -235,12 +235,22 @@ describe('the environment', () => {
 
   test('of a systemd unit overrides the directory of its service, and of no other command', async () => {
     vi.stubEnv('INVOCATION_ID', 'id');
+    vi.stubEnv('SYSTEMD_EXEC_PID', String(process.pid));
     vi.stubEnv('ETCD_MESOS_FRAMEWORK_NAME', 'theirs');
     vi.stubEnv('ETCD_MESOS_SCHEDULER', 'http://127.0.0.1:5');
 
     for (const line of ['scheduler', 'proxy'])
       expect((await parsed(line)).said).toContain('overrides --config');
     await expect(parsed('uninstall')).rejects.toThrow(REFUSAL);
+  });
+
+  test('stops a service that is typed into a shell which systemd has started', async () => {
+    const shell = { INVOCATION_ID: 'id', ETCD_MESOS_FRAMEWORK_NAME: 'theirs' };
+
+    for (const variables of [shell, { ...shell, SYSTEMD_EXEC_PID: String(process.pid) }]) {
+      const { code, stderr } = await runCli(['scheduler', '--config', directoryWith({})], variables);
+      expect([code, stderr]).toEqual([2, expect.stringMatching(REFUSAL)]);
+    }
   });
 
   test('stops nothing if it names the directory’s own token or location, or if the option is typed', async () => {

@@ -25,15 +25,24 @@ const READING: readonly string[] = [
 
 const SERVICES: readonly string[] = ['scheduler', 'proxy', 'backup follow'];
 
+/**
+ * systemd gives a service only the variables of its unit, so none is there by accident. But whatever a service starts
+ * inherits `INVOCATION_ID`, such as the shell of a terminal or a CI job. Before version 248, systemd names no process.
+ */
+function isStartedBySystemd(): boolean {
+  const { INVOCATION_ID, SYSTEMD_EXEC_PID } = process.env;
+  if (INVOCATION_ID === undefined) return false;
+
+  return SYSTEMD_EXEC_PID === undefined ? process.ppid === 1 : SYSTEMD_EXEC_PID === String(process.pid);
+}
+
 /** Ends the command with a usage error, or says what it uses instead of the directory. */
 export function admitOverrides(running: Command, overrides: readonly string[], directory: string): void {
   if (overrides.length === 0) return;
 
   const path = pathOf(running);
   const shown = overrides.map(hideCredentials);
-  // systemd gives a service only the variables of its unit, so none is there by accident.
-  const hasOwnEnvironment = SERVICES.includes(path) && process.env['INVOCATION_ID'] !== undefined;
-  if (READING.includes(path) || hasOwnEnvironment) {
+  if (READING.includes(path) || (SERVICES.includes(path) && isStartedBySystemd())) {
     for (const used of shown) printNote(`using ${used}, which overrides --config ${directory}`);
     return;
   }
