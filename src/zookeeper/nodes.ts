@@ -40,6 +40,19 @@ export function frameworkNodes(path: string, flatName: string, isProtected = fal
   };
 }
 
+/** Returns the same nodes, which count as protected only while the condition holds. */
+export function protectedWhile(nodes: FrameworkNodes, holds: () => boolean): FrameworkNodes {
+  return {
+    ...nodes,
+    get isProtected() {
+      return nodes.isProtected && holds();
+    },
+    get acl() {
+      return holds() ? nodes.acl : OPEN_ACL;
+    },
+  };
+}
+
 /** Returns the ACL that one of the framework's nodes must have. */
 export function aclOf(nodes: FrameworkNodes, path: string): readonly Permission[] {
   return nodes.isProtected && path === nodes.endpoints ? [...nodes.acl, PUBLIC_READ] : nodes.acl;

@@ -65,6 +65,14 @@ export async function forgetFramework(session: ZooKeeperSession, nodes: Framewor
   await removeIfEmpty(session, nodes.base);
 }
 
+/** Whether the node exists, and needs no login. */
+export async function isOpenToAll(session: ZooKeeperSession, path: string): Promise<boolean> {
+  if ((await session.stat(path)) === null) return false;
+
+  const acl = await session.acl(path);
+  return acl.some(({ scheme, perms }) => scheme === 'world' && perms === ALL_PERMS);
+}
+
 /**
  * Sets ACLs so that only this session's user can access the framework's nodes. Everyone may still read `endpoints`.
  * Returns the paths of the nodes that were unprotected. Rejects with a `ZooKeeperError` (`no-auth`) if the session is

@@ -122,6 +122,7 @@ export function startSimScheduler(options: SimSchedulerOptions): SimScheduler {
         orderKey: () => Promise.resolve(orderKey),
         findOldNodes: () => Promise.resolve([]),
         rememberOrderKey: () => Promise.resolve(),
+        onAccepted: () => Promise.resolve(),
       },
       endpointsNode: null,
       wrapPorts: (inner) => inner,

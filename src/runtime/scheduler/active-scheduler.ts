@@ -6,6 +6,7 @@ import { portsWithin } from '../../framework/term-ports.ts';
 import type { TermsOptions } from '../../framework/terms.ts';
 import { createTimelineKeeper, type TimelineKeeper } from '../../framework/timeline/timeline-keeper.ts';
 import { publishedEndpointsOf } from '../../framework/view/published-view.ts';
+import type { SchedulerSnapshot } from '../../framework/view/snapshot.ts';
 import { createEndpointPublisher } from '../../framework/view/zookeeper-publisher.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
@@ -25,7 +26,7 @@ export interface ActiveSchedulerOptions {
   readonly ports: Omit<SchedulerPorts, 'store' | 'uninstallNote' | 'orderKey'>;
   readonly state: Pick<
     SchedulerState,
-    'store' | 'uninstallNote' | 'orderKey' | 'rememberOrderKey' | 'findOldNodes'
+    'store' | 'uninstallNote' | 'orderKey' | 'rememberOrderKey' | 'findOldNodes' | 'onAccepted'
   >;
   /** The ZooKeeper node that lists the cluster's endpoints. If `null`, only the API lists them. */
   readonly endpointsNode: EndpointsNode | null;
@@ -47,6 +48,15 @@ const SETTLE_MS = 60_000;
 const READ_MS = 10_000;
 
 const never = new AbortController().signal;
+
+/** Whether Mesos has accepted this scheduler, and a member has obeyed it, if there are any. */
+function isAccepted({ observation, record }: SchedulerSnapshot): boolean {
+  if (observation?.mesos.subscribed !== true || record === null) return false;
+
+  const started = record.seats.filter(({ data }) => data?.started === true);
+  const generations = started.map(({ id }) => observation.members.get(id)?.status?.fence.generation);
+  return started.length === 0 || generations.includes(record.generation);
+}
 
 export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveScheduler {
   const { state, endpointsNode: node } = options;
@@ -97,6 +107,7 @@ export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveSc
         ports: term.ports,
         onChange: () => {
           const snapshot = scheduler.snapshot();
+          if (isAccepted(snapshot)) void state.onAccepted();
           publisher?.update(publishedEndpointsOf(snapshot));
           if (snapshot.record === null) return;
           options.onRecord?.(snapshot.record);

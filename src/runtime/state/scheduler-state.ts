@@ -59,6 +59,8 @@ export interface SchedulerState {
    * as {@link orderKey}.
    */
   rememberOrderKey(): Promise<void>;
+  /** Tells the state that Mesos and the members have accepted this scheduler. Never rejects, and is safe to repeat. */
+  onAccepted(): Promise<void>;
   /** The keys of the cluster's CAs. They are kept in the same places as the order key. */
   readonly authorityKeys: AuthorityKeys;
   /** Removes the CAs' keys and the remaining ZooKeeper nodes after `store.clear()`. Idempotent. */
@@ -184,6 +186,7 @@ async function openStateInFiles(
     endpointsNode: null,
     connected: () => Promise.resolve(),
     rememberOrderKey: () => Promise.resolve(),
+    onAccepted: () => Promise.resolve(),
     orderKey: async () => await openOrderKey(keyFile, { mayCreate: (await store.load()) === null }),
     removeRest: async () => await authorityKeys.keepOnly([]),
     close: () => store.close(),
@@ -223,7 +226,8 @@ async function openStateInZooKeeper(
       },
     },
     election: (ownUrl) => createElection({ ...shared, url: ownUrl }),
-    endpointsNode: createEndpointsNode(shared),
+    endpointsNode: createEndpointsNode({ zooKeeper, nodes: store.nodes }),
+    onAccepted: store.onAccepted,
     connected: async (signal) => {
       if (masterTimeoutMs > 0) await awaitSession(zooKeeper, masterTimeoutMs, signal);
       if (signal.aborted) return;

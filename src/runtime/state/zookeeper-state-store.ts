@@ -16,9 +16,9 @@ import {
 } from '../../base/ports.ts';
 import { RECORD_BYTES_MAX } from '../../protocol/record/stored-record.ts';
 import { isCode, isTransient, ZooKeeperError } from '../../zookeeper/errors.ts';
-import { childPath, type FrameworkNodes, sequenceOf } from '../../zookeeper/nodes.ts';
+import { childPath, type FrameworkNodes, protectedWhile, sequenceOf } from '../../zookeeper/nodes.ts';
 import type { ZooKeeper, ZooKeeperSession } from '../../zookeeper/port.ts';
-import { createNode, ensureNode, removeTree, restrictTree } from '../../zookeeper/tree.ts';
+import { createNode, ensureNode, isOpenToAll, removeTree, restrictTree } from '../../zookeeper/tree.ts';
 import { decodeStateFile, decodeUninstallNote, encodeStateFile } from './state-header.ts';
 
 export interface ZooKeeperStateStoreOptions {
@@ -27,6 +27,13 @@ export interface ZooKeeperStateStoreOptions {
   readonly clock: Clock;
   readonly ids: Ids;
   readonly log: Logger;
+}
+
+export interface ZooKeeperStateStore extends StateStore {
+  /** The framework's nodes, with the ACL that a new one without a secret gets at present. */
+  readonly nodes: FrameworkNodes;
+  /** Tells the store that Mesos and the members have accepted this scheduler. Never rejects, and is safe to repeat. */
+  onAccepted(): Promise<void>;
 }
 
 /** A log may exceed {@link LOG_ENTRIES_MAX} by this many entries before its oldest entries are removed. */
@@ -51,20 +58,42 @@ const LIFE_PREFIX = 'life-';
  * A record version combines the marker's name with the record node's ZooKeeper version. Each save checks both in one
  * transaction, so the save fails if the record was deleted and recreated in the meantime.
  *
- * If credentials are configured, the first save restricts access to the nodes that are unprotected. A scheduler that
- * refuses the cluster never saves, and so cannot lock out the cluster's own (rule D4).
+ * If credentials are configured, the first save restricts access to the nodes that are unprotected. An open record stays
+ * open until Mesos and the members have accepted the scheduler. So one that refuses the cluster, or is refused, cannot
+ * lock out the cluster's own (rule D4).
  */
-export function createZooKeeperStateStore(options: ZooKeeperStateStoreOptions): StateStore {
-  const { nodes } = options;
-  let mustRestrict = nodes.isProtected;
+export function createZooKeeperStateStore(given: ZooKeeperStateStoreOptions): ZooKeeperStateStore {
+  let mustRestrict = given.nodes.isProtected;
+  let isFoundOpen = false;
+  let isAccepted = false;
+
+  const nodes = protectedWhile(given.nodes, () => isAccepted || !isFoundOpen);
+  const options = { ...given, nodes };
+
+  const restrictIfDue = async (): Promise<void> => {
+    if (!mustRestrict || !nodes.isProtected) return;
+
+    await restrictNodes(options);
+    mustRestrict = false;
+  };
 
   return {
+    nodes,
+    onAccepted: async () => {
+      if (isAccepted) return;
+
+      isAccepted = true;
+      await restrictIfDue().catch((error: unknown) =>
+        options.log.warn('the zookeeper nodes stay unprotected until the next save', { error }),
+      );
+    },
     load: () => inSession(options, isTransient, (session) => loadRecord(session, nodes.record)),
     save: async (bytes, expectedVersion) => {
       if (bytes.byteLength > RECORD_BYTES_MAX) throw tooLarge(bytes.byteLength);
 
-      if (mustRestrict) await restrictNodes(options);
-      mustRestrict = false;
+      if (mustRestrict)
+        isFoundOpen = await inSession(options, isTransient, (session) => isOpenToAll(session, nodes.record));
+      await restrictIfDue();
 
       return await inSession(options, isSafeToRetry, async (session) =>
         expectedVersion === null

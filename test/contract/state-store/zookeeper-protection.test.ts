@@ -9,6 +9,7 @@ import { createOrderKeyNode } from '../../../src/runtime/state/order-key-node.ts
 import { writeSecretNode } from '../../../src/runtime/state/secret-node.ts';
 import { createZooKeeperStateStore } from '../../../src/runtime/state/zookeeper-state-store.ts';
 import { createElection } from '../../../src/zookeeper/election.ts';
+import { createEndpointsNode } from '../../../src/zookeeper/endpoints-node.ts';
 import { type FrameworkNodes, frameworkNodes } from '../../../src/zookeeper/nodes.ts';
 import type { DigestCredentials, ZooKeeper } from '../../../src/zookeeper/port.ts';
 import { forgetFramework } from '../../../src/zookeeper/tree.ts';
@@ -126,11 +127,26 @@ describe.skipIf(lacksZooKeeper())('the state of a framework in a real ZooKeeper'
     const { lines, log } = warnings();
     const store = storeWith(OURS, log);
     const next = await store.save(bytes('taken over'), version);
+    await store.onAccepted();
     expect(lines).toMatchObject([{ event: expect.stringContaining('restricted'), fields: { count: 6 } }]);
     expect(await store.read('plans')).toEqual(['entry']);
     await expect(before.load()).rejects.toMatchObject({ code: 'unreadable' });
     await storeWith(OURS, log).save(bytes('again'), next);
     expect(lines).toHaveLength(1);
+  });
+
+  it('is not locked by a scheduler with credentials that takes over, and that Mesos then refuses', async () => {
+    const own = storeWith(null);
+    const version = await own.save(bytes('record'), null);
+
+    const refused = storeWith(THEIRS);
+    const next = await refused.save(bytes('taken over'), version);
+    await refused.append('timeline', 'entry');
+    await createEndpointsNode({ zooKeeper: connect(THEIRS), nodes: refused.nodes }).write('a', () => true);
+
+    await own.save(bytes('taken back'), next);
+    await createEndpointsNode({ zooKeeper: connect(null), nodes }).write('b', () => true);
+    expect(await own.read('timeline')).toEqual(['entry']);
   });
 
   it.for([true, false])(
