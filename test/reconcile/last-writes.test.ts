@@ -150,6 +150,30 @@ describe('a fenced uninstall', () => {
     expect(stateOf(world)).toBe('fenced');
   });
 
+  it('leaves an old disk alone that was out of reach, also if it returns before the end', () => {
+    const world = fencedWorld();
+    const [first = expect.unreachable()] = world.record.seats;
+    const seat = {
+      ...first,
+      id: 'old',
+      agentId: 'away',
+      task: 'none',
+      data: null,
+      oldData: unknownOldData(),
+    };
+    world.record = { ...world.record, oldDisks: [{ seat, recovery: null, sinceMs: 0, state: 'unread' }] };
+
+    world.until(() => {
+      passWith(world, { fence });
+      return stateOf(world) === undefined;
+    });
+    world.strays = [{ seat: 'old', slot: seat.slot }];
+    world.until(() => world.last?.givenUp === true);
+
+    expect(world.strays).toHaveLength(1);
+    expect(world.record.uninstall?.skipped).toEqual([expect.stringMatching(/^old on .* no backup has$/)]);
+  });
+
   it('refuses to disarm its alarm', () => {
     const answer = fencedWorld().tell({ kind: 'disarm', alarm: 'CORRUPT', by: 'alice' });
 

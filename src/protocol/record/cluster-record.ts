@@ -185,6 +185,8 @@ export const recordSchema = z.strictObject({
       confirmed: z.boolean(),
       /** Present from the confirmation until the last writes are archived or given up. */
       lastWrites: lastWritesSchema.optional(),
+      /** The IDs of the old disks that are left alone, because they may hold writes that no backup has. */
+      spared: z.array(z.string().min(1)).max(OLD_DISKS_MAX).optional(),
       /** One message for each reservation that could not be released, including the reason. */
       skipped: z.array(z.string().min(1)).max(256),
     })

@@ -8,6 +8,7 @@ import { type Membership, membershipOf } from '../members/membership.ts';
 import type { Closing, LocationEnd, SpoolEnd } from '../observation.ts';
 import { BUSY_WAKE_MS, block, evidenceOf, nameOf, order, type Pass, viewOf, wakeWithin } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
+import { skipSeat } from '../seats.ts';
 
 /*
  * An uninstall destroys no write that the backups lack (rule D5). A stopped etcd cannot tell its last revision, and an
@@ -118,6 +119,7 @@ export function confirmLastWrites(pass: Pass, mayResume: boolean): boolean {
 
   const objection = objectionToLoss(pass, () => revision);
   if (objection === null) {
+    spareOldData(pass);
     delete uninstall.lastWrites;
     return true;
   }
@@ -127,6 +129,17 @@ export function confirmLastWrites(pass: Pass, mayResume: boolean): boolean {
   const isRead = closing?.spool !== undefined && closing.locations.every((end) => end.revision !== undefined);
   if (mayResume && isRead) lastWrites.state = 'fenced';
   return false;
+}
+
+/** A disk that was out of reach has not held the uninstall up, but it may still return while the others are destroyed. */
+function spareOldData(pass: Pass): void {
+  const { record } = pass;
+  const { uninstall } = record;
+  const spared = record.oldDisks.map(({ seat }) => seat).filter((seat) => needsOperator(record, seat));
+  if (uninstall === null || spared.length === 0) return;
+
+  uninstall.spared = spared.map(({ id }) => id);
+  for (const seat of spared) skipSeat(pass, seat, 'its volume may hold writes that no backup has');
 }
 
 /** Lifts the fence of an uninstall that was cancelled. The alarm itself is the only trace of it that is needed. */

@@ -6,7 +6,7 @@ import type { Membership } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
 import { unknownTasks } from '../members/unknown-tasks.ts';
 import { block, type DraftSeat, evidenceOf, kill, type Pass, wakeWithin } from '../pass.ts';
-import { removeSeat, retire } from '../seats.ts';
+import { retire, skipSeat } from '../seats.ts';
 import { confirmLastWrites } from './last-writes.ts';
 import { releaseLeavingSeats } from './release.ts';
 
@@ -88,13 +88,14 @@ export function continueUninstall(pass: Pass): boolean {
   pass.record.intent = null;
   for (const { seat } of [...pass.record.leaving]) skipIfOutOfReach(pass, seat);
   releaseLeavingSeats(pass, null);
-  for (const { seat } of mesos.strays) pass.wants.push({ kind: 'release', seat, reason: REASON });
+  const strays = mesos.strays.filter(({ seat }) => pass.record.uninstall?.spared?.includes(seat) !== true);
+  for (const { seat } of strays) pass.wants.push({ kind: 'release', seat, reason: REASON });
   const tasks = unknownTasks(pass);
   for (const { task, agentId } of tasks) {
     // Skip tasks whose agent is unknown. The master kills any remaining tasks when the framework is torn down.
     if (agentId !== null) kill(pass, { task, agentId }, REASON);
   }
-  const left = pass.record.leaving.length + mesos.strays.length + tasks.length;
+  const left = pass.record.leaving.length + strays.length + tasks.length;
   if (left > 0) wakeWithin(pass, 1000);
   return mesos.subscribed && left === 0;
 }
@@ -145,7 +146,5 @@ function skipIfOutOfReach(pass: Pass, seat: DraftSeat): void {
   // An offer proves that the agent is reachable, even if Mesos keeps refusing to release the seat.
   if (pass.seen.mesos.offered.has(seat.id)) excuseAbsence(seat);
   const why = whyOutOfReach(pass, seat);
-  if (why === null) return;
-  pass.record.uninstall?.skipped.push(`${seat.id} on ${seat.hostname} (${seat.agentId}): ${why}`);
-  removeSeat(pass, seat);
+  if (why !== null) skipSeat(pass, seat, why);
 }
