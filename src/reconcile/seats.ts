@@ -144,12 +144,6 @@ export function removeSeat({ record }: Pass, { id }: DraftSeat): void {
   record.oldDisks = record.oldDisks.filter(({ seat }) => seat.id !== id);
 }
 
-/** Lets an uninstall go on without releasing the seat. */
-export function skipSeat(pass: Pass, seat: DraftSeat, why: string): void {
-  pass.record.uninstall?.skipped.push(`${seat.id} on ${seat.hostname} (${seat.agentId}): ${why}`);
-  removeSeat(pass, seat);
-}
-
 export function putInService(pass: Pass, seat: DraftSeat): void {
   removeSeat(pass, seat);
   pass.record.seats.push(seat);

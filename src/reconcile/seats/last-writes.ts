@@ -8,7 +8,7 @@ import { type Membership, membershipOf } from '../members/membership.ts';
 import type { Closing, LocationEnd, SpoolEnd } from '../observation.ts';
 import { BUSY_WAKE_MS, block, evidenceOf, nameOf, order, type Pass, viewOf, wakeWithin } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
-import { skipSeat } from '../seats.ts';
+import { skipSeat } from './release.ts';
 
 /*
  * An uninstall destroys no write that the backups lack (rule D5). A stopped etcd cannot tell its last revision, and an

@@ -98,3 +98,9 @@ function hasNothingReserved(pass: Pass, { seat, sinceMs }: Leaving): boolean {
   if (consequencesOf(seat)?.shunsAgent === true && sinceMs === pass.seen.wallMs) return false;
   return evidenceOf(pass, seat.task)?.kind === 'over' && isNameTaskOver(pass, seat);
 }
+
+/** Lets an uninstall go on without releasing the seat. */
+export function skipSeat(pass: Pass, seat: DraftSeat, why: string): void {
+  pass.record.uninstall?.skipped.push(`${seat.id} on ${seat.hostname} (${seat.agentId}): ${why}`);
+  removeSeat(pass, seat);
+}

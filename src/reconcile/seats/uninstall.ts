@@ -6,9 +6,9 @@ import type { Membership } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
 import { unknownTasks } from '../members/unknown-tasks.ts';
 import { block, type DraftSeat, evidenceOf, kill, type Pass, wakeWithin } from '../pass.ts';
-import { retire, skipSeat } from '../seats.ts';
+import { retire } from '../seats.ts';
 import { confirmLastWrites } from './last-writes.ts';
-import { releaseLeavingSeats } from './release.ts';
+import { releaseLeavingSeats, skipSeat } from './release.ts';
 
 /*
  * An uninstall has four stages. An operator confirms that the data may be destroyed, the last writes are archived
