@@ -179,7 +179,7 @@ test.concurrent('after a restart the saved view serves; if it is damaged, client
   context.expect((await second.status()).view?.from).toBe('saved');
   await second.end('SIGKILL');
 
-  const file = join(directory, readdirSync(directory)[0] ?? '');
+  const file = join(directory, readdirSync(directory).find((name) => name.endsWith('.view')) ?? '');
   writeFileSync(file, readFileSync(file, 'utf8').replace('"counter":1', '"counter":7'));
   const third = await start();
   const waiting = openEcho(third.port);
