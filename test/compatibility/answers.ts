@@ -1,11 +1,12 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { PROGRAM } from '../built-program.ts';
 import { FIRST, type Release } from './released-program.ts';
 
 /* Records the CLI output and API responses of a build, so that two releases can be compared. */
@@ -105,22 +106,40 @@ export async function observeApi(url: string, program: string, archive: string):
   const { routes } = (await (await fetch(url)).json()) as {
     readonly routes: readonly { readonly method: string; readonly path: string }[];
   };
+  const tokenFile = await findTokenFile(url);
+  const headers =
+    tokenFile === null ? {} : { authorization: `Bearer ${readFileSync(tokenFile, 'utf8').trim()}` };
+  // Today's commands find the token by themselves.
+  const variables = tokenFile === null || program === PROGRAM ? {} : { ETCD_MESOS_TOKEN_FILE: tokenFile };
+
   const answers = new Map<string, Answer>();
   for (const { path } of routes.filter(({ method }) => method === 'GET')) {
     const filled = path.replace(':plan', 'deploy').replace(':slot', 'etcd-0').replace(':name', 'client');
-    const response = await fetch(`${url}${filled}`, { signal: AbortSignal.timeout(RESPONSE_MS_MAX) });
+    const response = await fetch(`${url}${filled}`, {
+      headers,
+      signal: AbortSignal.timeout(RESPONSE_MS_MAX),
+    });
     answers.set(`GET ${path}`, { status: response.status, text: await response.text() });
   }
   for (const line of HARMLESS_COMMANDS) {
     const whole = line.includes('ARCHIVE')
       ? line.replace('ARCHIVE', `--archive=${archive}`)
       : `${line} --scheduler=${url}`;
-    const answer = await run(program, whole);
+    const answer = await run(program, whole, variables);
     // Exit code 2 means that this release does not have the command.
     if (answer.status !== 2) answers.set(line, answer);
   }
   const metrics = await (await fetch(`${url}/v1/metrics/prometheus`)).text();
   return { answers, metrics: metrics.split('\n').filter((line) => line.startsWith('# TYPE')) };
+}
+
+/** The changelog tells scripts and earlier commands to pass a token. Resolves with `null` for a release that has none. */
+async function findTokenFile(url: string): Promise<string | null> {
+  const response = await fetch(`${url}/v1/token-file`);
+  if (!response.ok) return null;
+
+  const { file } = (await response.json()) as { readonly file: string };
+  return file;
 }
 
 /**
@@ -170,12 +189,12 @@ function missingFields(before: unknown, now: unknown, path = ''): readonly strin
 const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-async function run(program: string, line: string): Promise<Answer> {
+async function run(program: string, line: string, variables = {}): Promise<Answer> {
   return await new Promise((resolve, reject) => {
     const options = {
       timeout: RESPONSE_MS_MAX,
       killSignal: 'SIGKILL',
-      env: { PATH: process.env['PATH'] ?? '' },
+      env: { PATH: process.env['PATH'] ?? '', ...variables },
     } as const;
     execFile(process.execPath, [program, ...line.split(' ')], options, (error, stdout) => {
       if (error === null) resolve({ status: 0, text: stdout });
