@@ -41,7 +41,7 @@ async function startReadingFront(port: number): Promise<{ endpoint: string; refu
 
 /** The files that the real scheduler neither rewrites nor appends to, with their contents. */
 function settledFiles(archive: string): Map<string, string> {
-  const files = globSync(`${archive}/**`).filter((file) => !/life\.json$|\/log\//.test(file));
+  const files = globSync(`${archive}/**`).filter((file) => !/(life|watch)\.json$|\/log\//.test(file));
   return new Map(files.map((file) => [file, statSync(file).isFile() ? readFileSync(file, 'base64') : '']));
 }
 

@@ -11,7 +11,7 @@ import { skipUnless } from '../needs.ts';
 import { outputOf, PHASE_MS_MAX } from '../production/trial.ts';
 import { enableAuthentication } from '../real-etcd/users.ts';
 import { type RecoveryTrial, startRecoveryTrial } from '../recovery/trial.ts';
-import { clock } from '../wait.ts';
+import { clock, until } from '../wait.ts';
 
 /** Runs etcdctl, and waits until its write is archived. */
 async function etcdctl(trial: RecoveryTrial, flags: readonly string[], ...args: readonly string[]) {
@@ -93,6 +93,10 @@ test('with etcd’s authentication and no TLS, undo needs the password', async (
   const root = ['--user', 'root:a-password'];
   const { revision } = await etcdctl(trial, root, 'put', '/app/a', 'one');
   await etcdctl(trial, root, 'del', '/app/a');
+  await until('the scheduler to notice the authentication', PHASE_MS_MAX, async () => {
+    const { authentication } = await trial.scheduler().view();
+    return authentication;
+  });
   const undo = ['backup', 'undo', '/app/a', '--to', revision, '--archive', trial.archive, '--yes'];
   expect((await trial.cli(...undo)).stderr).toContain('--etcd-password-file');
   expect(await trial.command(...undo, '--etcd-password-file', passwordFile)).toContain('1 key: put back');
