@@ -223,6 +223,7 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
   artifactSha256: { key: 'artifact.sha256' },
   artifactEtcdVersion: { key: 'artifact.etcd_version' },
   allowUntestedEtcd: { key: 'artifact.allow_untested_etcd' },
+  allowDefectiveEtcd: { key: 'artifact.allow_defective_etcd' },
 
   masterUrls: {
     key: 'mesos.master',

@@ -2,6 +2,7 @@
 
 /** The DC/OS package's key for each flag that has one. */
 export const PACKAGE_KEYS: Readonly<Record<string, string>> = {
+  '--allow-defective-etcd': 'artifact.allow_defective_etcd',
   '--allow-drills': 'recovery.allow_drills',
   '--allow-untested-etcd': 'artifact.allow_untested_etcd',
   '--api-certificate-file': 'service.api_certificate_secret',

@@ -2,6 +2,7 @@ import { type Message, optionName, sentences } from '../../base/message.ts';
 import { PLACE_OPTIONS, type PlacePrefix, prefixed } from '../stores/place-options.ts';
 import { STORE_KINDS, schemeOf } from '../stores/store-kinds.ts';
 import { ARCHIVE_OPTIONS, type ArchiveOptionKey, DEFAULT_KEEP } from './archive-options.ts';
+import { NONE } from './declined.ts';
 import type { Rule } from './option-reading.ts';
 import type { GivenOptions } from './options.ts';
 
@@ -56,6 +57,12 @@ export function placeRules(given: GivenPlaces): readonly Rule[] {
   const scheme = schemeOf(archive);
   const kind = scheme && STORE_KINDS[scheme];
   return [
+    [
+      given.archiveCopyKeyFile === NONE,
+      '--archive-copy-key-file',
+      sentences`${optionName('--archive-copy-key-file')} cannot be ${NONE}`,
+      'Remove this option. The second backup location then has the archive’s key, if there is one.',
+    ],
     ...otherKindRules(given, 'archive'),
     [
       given.archiveSegmentIntervalMs === 0 && kind?.capabilities.isBilled === true,

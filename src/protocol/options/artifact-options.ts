@@ -78,6 +78,15 @@ export const ARTIFACT_OPTIONS = {
       'Allow new clusters and updates to use an etcd minor version that is newer than the tested ones. ' +
       'This release cannot recover such a cluster from a lost quorum.',
   }),
+  allowDefectiveEtcd: option({
+    name: 'allow-defective-etcd',
+    group: 'programs',
+    kind: switchKind,
+    initial: 'false',
+    about:
+      'Allow a new cluster to use an etcd with a known defect that gives wrong data, although a later release has ' +
+      'the fix. See docs/reference/etcd-versions.md.',
+  }),
   artifactFile: option({
     name: 'artifact-file',
     group: 'programs',

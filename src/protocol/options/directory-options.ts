@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
+import { isDeclined, NONE } from './declined.ts';
 import { isPathKind } from './mistaken-paths.ts';
 import { roleAndPrincipalOf } from './option-defaults.ts';
 import { findOption } from './option-names.ts';
@@ -33,13 +34,14 @@ export function valuesOf(given: Partial<GivenOptions>): Readonly<Record<string, 
 
 export function isLocalPath(key: OptionKey, value: unknown): value is string {
   const { name, kind } = optionSpec(key);
-  if (typeof value !== 'string' || !isPathKind(kind)) return false;
+  if (typeof value !== 'string' || !isPathKind(kind) || isDeclined(key, value)) return false;
   const isInPath = /-(command|binary)$/.test(name) && !value.includes('/');
   // A text that the option refuses, such as `~/key` or `host:/backups`, must not become a valid path.
   return !isInPath && !/^([\w.-]+:\/|~|\s*$)/.test(value) && kind.isSecret?.(value) !== true;
 }
 
-export const isBucket = (place: unknown): boolean => place != null && !isLocalPath('archive', place);
+export const isBucket = (place: unknown): boolean =>
+  place != null && place !== NONE && !isLocalPath('archive', place);
 
 export const directoriesIn = ({ archive, archiveCopy }: Partial<GivenOptions>): readonly string[] =>
   [archive, archiveCopy].filter((place) => isLocalPath('archive', place));

@@ -1,5 +1,6 @@
 import { URL_EXAMPLES } from '../stores/store-kinds.ts';
 import { ARCHIVE_OPTIONS, archiveLocationKind } from './archive-options.ts';
+import type { Declined } from './declined.ts';
 import { ETCD_ACCESS_OPTIONS } from './etcd-access-options.ts';
 import { type OptionSpec, option } from './option-spec.ts';
 import type { OptionTable } from './option-table.ts';
@@ -76,7 +77,7 @@ type Value<Spec> =
   Spec extends OptionSpec<infer T> ? T | (Spec extends { readonly mayBeAbsent: true } ? null : never) : never;
 
 /** The options with all defaults applied. */
-export type FollowOptions = { readonly [Key in keyof Table]: Value<Table[Key]> };
+export type FollowOptions = { readonly [Key in keyof Table]: Value<Table[Key]> } & Declined;
 
 /** etcdctl reads or has read these, so people expect them to count. */
 const UNREAD_VARIABLES = {

@@ -2,6 +2,7 @@ import path from 'node:path';
 import { command, sentences } from '../../base/message.ts';
 import { capabilitiesAt, isPath } from '../stores/store-kinds.ts';
 import { placeRules } from './archive-rules.ts';
+import { type Declined, isDeclined, withDeclined } from './declined.ts';
 import { isValues } from './directory-options.ts';
 import { FOLLOWER_TABLE, type FollowOptions } from './follower-options.ts';
 import { isPathKind } from './mistaken-paths.ts';
@@ -43,8 +44,10 @@ export function resolveFollowOptions(inputs: OptionInputs, defaultStateDir: stri
   if (missing.length > 0) throwIfAny([...findings.problems, ...findings.doubts, ...missing]);
   throwIfAny(findings.problems);
 
-  const values = collectValues(FOLLOWER_TABLE, entries);
-  const given = values as FollowOptions;
+  const values = withDeclined(collectValues(FOLLOWER_TABLE, entries));
+  if (values.declined.includes('archive')) throwIfAny([describeMissing('--archive')]);
+
+  const given = values as unknown as FollowOptions;
   const broken = [...placeRules(given), apiKeyRule(given)].filter(([isBroken]) => isBroken);
   throwIfAny(broken.map(([, ...texts]) => contradiction(...texts)));
 
@@ -62,7 +65,7 @@ export function resolveStoredFollowOptions(file: OptionFile, defaultStateDir: st
   });
   throwIfAny(findings.problems);
 
-  return withFollowerDefaults(collectValues(FOLLOWER_TABLE, entries), defaultStateDir);
+  return withFollowerDefaults(withDeclined(collectValues(FOLLOWER_TABLE, entries)), defaultStateDir);
 }
 
 function describeMissing(flag: string): OptionProblem {
@@ -70,7 +73,7 @@ function describeMissing(flag: string): OptionProblem {
   return { code: 'missing', where: flag, message: `${flag} is required`, hint };
 }
 
-function withFollowerDefaults(values: Record<string, unknown>, defaultStateDir: string): StoredFollowOptions {
+function withFollowerDefaults(values: Declined, defaultStateDir: string): StoredFollowOptions {
   const given = values as unknown as StoredFollowOptions;
   const isBilled = given.archive !== null && capabilitiesAt(given.archive).isBilled;
   return {
@@ -86,8 +89,10 @@ function anchorPaths(file: OptionFile): OptionFile {
   if (!isValues(file.content)) return file;
 
   const content = { ...file.content };
-  for (const [, { name, kind }] of listRows(FOLLOWER_TABLE)) {
+  for (const [key, { name, kind }] of listRows(FOLLOWER_TABLE)) {
     const written = valueText(content[name]);
+    if (isDeclined(key, written)) continue;
+
     const parsed = written !== null && isPathKind(kind) ? kind.parse(written) : null;
     const value = parsed !== null && 'value' in parsed ? String(parsed.value) : null;
     if (value !== null && isPath(value)) content[name] = path.resolve(path.dirname(file.name), value);

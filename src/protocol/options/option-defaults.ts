@@ -1,10 +1,11 @@
 import { flattenFrameworkName } from '../identifiers.ts';
 import { capabilitiesAt } from '../stores/store-kinds.ts';
+import type { Declined } from './declined.ts';
 import { defaultQuotaBytes } from './disk-and-memory.ts';
 import type { GivenOptions, SchedulerOptions } from './options.ts';
 
 /** Fills in the defaults that depend on other options. */
-export function withDefaults(given: GivenOptions): SchedulerOptions {
+export function withDefaults(given: GivenOptions & Declined): SchedulerOptions {
   const folded = flattenFrameworkName(given.frameworkName ?? 'etcd');
   const stateDir = given.stateDir ?? `/var/lib/etcd-mesos/${folded}`;
   return {

@@ -1,5 +1,6 @@
 import { CodedError } from '../../base/errors.ts';
 import { joinDistinctLines, listParts, readMessage, sentences } from '../../base/message.ts';
+import { withDeclined } from './declined.ts';
 import { withDefaults } from './option-defaults.ts';
 import { isConfig, splitFlags } from './option-flags.ts';
 import { mistakesOf } from './option-mistakes.ts';
@@ -59,7 +60,7 @@ export function resolveOptions(inputs: OptionInputs, { needsMaster = true } = {}
   );
   if (isConfirmed && !entries.has('destroyData')) given['destroyData'] = given['uninstall'];
   throwIfAny([...packageAppProblems(environment), ...findings.problems]);
-  const complete = given as unknown as GivenOptions;
+  const complete = withDeclined(given as unknown as GivenOptions);
   const options = withDefaults(complete);
   const broken = validateOptions(complete, options);
   // With a wording, the message itself names each option as its reader has set it.

@@ -3,6 +3,7 @@ import { CLUSTER_SIZES, DEFAULT_CLUSTER_SIZE } from '../identifiers.ts';
 import { ACCESS_OPTIONS } from './access-options.ts';
 import { ARCHIVE_OPTIONS } from './archive-options.ts';
 import { ARTIFACT_OPTIONS } from './artifact-options.ts';
+import type { Declined } from './declined.ts';
 import { ETCD_TUNING } from './etcd-tuning.ts';
 import { MASTER_OPTIONS } from './master-options.ts';
 import { MOVE_OPTIONS } from './move-options.ts';
@@ -496,7 +497,7 @@ export type SchedulerOptions = {
   readonly [K in OptionKey]: (typeof OPTIONS)[K] extends { readonly mayBeAbsent: true }
     ? Given[K]
     : NonNullable<Given[K]>;
-};
+} & Declined;
 
 export const ENVIRONMENT_PREFIX = 'ETCD_MESOS_';
 export function variableOf(name: string): string {

@@ -5,6 +5,7 @@ import path from 'node:path';
 import { jsonOf } from '../../base/body.ts';
 import { hasCode } from '../../base/errors.ts';
 import { replaceFile } from '../../member/durable-file.ts';
+import { NONE } from '../../protocol/options/declined.ts';
 import { givenOptions, OptionsError } from '../../protocol/options/option-sources.ts';
 import type { GivenOptions } from '../../protocol/options/options.ts';
 import { uninstallNoteIn } from '../state/file-state-store.ts';
@@ -40,7 +41,7 @@ export async function protectionOf(
   if (hasOwnArchive && isUninstalled && typed.bootstrap !== 'restore') await setAside(ownArchive);
 
   const archive = hasOwnArchive ? ownArchive : typed.archive;
-  const keyFile = archive == null ? null : await archiveKeyFor(archive, directory, typed);
+  const keyFile = archive == null || archive === NONE ? null : await archiveKeyFor(archive, directory, typed);
 
   return {
     ...(tls !== undefined && { tls }),

@@ -278,6 +278,7 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
   },
   allowDrills: { good: [['true', 'true']], bad: ['yes'] },
   allowUntestedEtcd: { good: [['true', 'true']], bad: ['yes'] },
+  allowDefectiveEtcd: { good: [['true', 'true']], bad: ['yes'] },
   artifactEtcdVersion: {
     good: [
       ['3.5.30', '3.5.30'],
