@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
+import { withOpenChoices } from '../test/open-choices.ts';
 import { spawnInOwnSession } from '../test/own-session.ts';
 
 export const PROGRAM = join(import.meta.dirname, '../dist/etcd-mesos.js');
@@ -19,7 +20,7 @@ export function startScheduler(
     `--state-dir=${join(directory, 'state')}`,
     `--port=${port}`,
     '--listen=127.0.0.1',
-    ...more,
+    ...withOpenChoices(more),
   ];
   const log = openSync(join(directory, 'scheduler.log'), 'a');
   const child = spawn(process.execPath, [PROGRAM, ...args], { stdio: ['ignore', log, log] });

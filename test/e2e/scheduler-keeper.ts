@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createWriteStream, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { withOpenChoices } from '../open-choices.ts';
 import { GiveUp } from '../wait.ts';
 import { bundled } from './bundled.ts';
 
@@ -43,7 +44,7 @@ export function keepScheduler(options: {
 
   const start = (): void => {
     starts += 1;
-    const args = [ENTRY, journal, JSON.stringify([...left]), ...options.args];
+    const args = [ENTRY, journal, JSON.stringify([...left]), ...withOpenChoices(options.args)];
     child = spawn(process.execPath, args, {
       stdio: ['pipe', 'pipe', 'pipe'],
       detached: true,

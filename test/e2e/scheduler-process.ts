@@ -8,6 +8,7 @@ import type { PublishedView } from '../../src/protocol/api/view.ts';
 import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.ts';
 import { PROGRAM } from '../built-program.ts';
 import { type CliResult, runCli } from '../cli/run-cli.ts';
+import { asksForChoices, withOpenChoices } from '../open-choices.ts';
 import { spawnInOwnSession } from '../own-session.ts';
 import { closedWith, writeTokens } from '../readme-set-up.ts';
 import { GiveUp, until } from '../wait.ts';
@@ -55,16 +56,12 @@ export function startScheduler(options: {
   const addressArgs = ['--listen', '127.0.0.1', ...port, '--hostname', '127.0.0.1'];
   const clusterArgs = ['--master', options.masterUrl, '--state-dir', stateOf(directory)];
   const tokens = options.isOpen === true ? null : writeTokens(directory);
+  const environment = { ...process.env, ...(tokens && closedWith(tokens)), ...options.environment };
+  const isAsked = options.entry === undefined || asksForChoices(options.entry);
+  const args = isAsked ? withOpenChoices(options.args, environment) : options.args;
   const child = spawnInOwnSession(
-    [
-      process.execPath,
-      options.entry ?? PROGRAM,
-      'scheduler',
-      ...addressArgs,
-      ...clusterArgs,
-      ...options.args,
-    ],
-    { ...process.env, ...(tokens && closedWith(tokens)), ...options.environment },
+    [process.execPath, options.entry ?? PROGRAM, 'scheduler', ...addressArgs, ...clusterArgs, ...args],
+    environment,
   );
   return watchScheduler(child, directory, tokens?.tokenFile);
 }

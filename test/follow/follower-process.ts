@@ -1,6 +1,7 @@
 import { expect, type TestContext } from 'vitest';
 import { type FollowerView, followerViewSchema } from '../../src/protocol/api/follower-view.ts';
 import { PROGRAM } from '../built-program.ts';
+import { withPlainArchive } from '../open-choices.ts';
 import { until } from '../wait.ts';
 import { type Flags, toArguments } from './kubeadm.ts';
 import { type Server, startServer, WAIT_MS_MAX } from './server.ts';
@@ -14,7 +15,13 @@ export class FollowerProcess {
   #server: Server;
 
   constructor(context: TestContext, flags: Flags & { readonly port: string }, env: NodeJS.ProcessEnv) {
-    const command = [process.execPath, PROGRAM, 'backup', 'follow', ...toArguments(flags)];
+    const command = [
+      process.execPath,
+      PROGRAM,
+      'backup',
+      'follow',
+      ...withPlainArchive(toArguments(flags), env),
+    ];
     this.url = `http://127.0.0.1:${flags.port}`;
     this.#launch = () => startServer(context, command, env);
     this.#server = this.#launch();

@@ -16,6 +16,7 @@ import { connectTo } from '../contract/zookeeper/real.ts';
 import { votersOf } from '../e2e/etcd-on-mesos.ts';
 import { agentNames, smallAgents } from '../e2e/small-agents.ts';
 import { startMesos } from '../mesos-under-test.ts';
+import { withOpenChoices } from '../open-choices.ts';
 import { startProxyByName } from '../proxy/proxy-process.ts';
 import { type TokenFiles, writeTokens } from '../readme-set-up.ts';
 import { silentLogger } from '../silent-logger.ts';
@@ -115,7 +116,12 @@ export async function startSeveral({ isOpen = false } = {}): Promise<SeveralSche
     ...tokens,
     record,
     start: (name, { pausesBefore = [], args: own = [] } = {}) => {
-      const started = startPausableScheduler({ name, directory, pausesBefore, args: [...args, ...own] });
+      const started = startPausableScheduler({
+        name,
+        directory,
+        pausesBefore,
+        args: withOpenChoices([...args, ...own]),
+      });
       cleanups.onTestFinished(() => started.stop());
       return started;
     },

@@ -7,6 +7,7 @@ import { recoveriesAnswerSchema } from '../../src/protocol/api/recoveries.ts';
 import { type PublishedView, publishedViewSchema } from '../../src/protocol/api/view.ts';
 import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
 import { PROGRAM } from '../built-program.ts';
+import { withOpenChoices } from '../open-choices.ts';
 import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock, until } from '../wait.ts';
 
@@ -136,7 +137,7 @@ start('scheduler', inGroup(SCHEDULER_GROUP), [
     ' ',
   ),
   `--state-dir=${join(directory, 'state')}`,
-  `--archive=${join(directory, 'archive')}`,
+  ...withOpenChoices([`--archive=${join(directory, 'archive')}`]),
   `--power-check-command=${script('power', 'if [ -e "$1.off" ]; then echo off; else echo on; fi')}`,
   `--fence-command=${script('fence', 'touch fenced; exit 1')}`,
   `--auto-reseed-max-loss=${maxLoss}`,
