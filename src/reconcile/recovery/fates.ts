@@ -26,6 +26,8 @@ export interface MemberFate extends Verdict {
 interface Verdict {
   readonly fate: Fate;
   readonly evidence: string;
+  /** Set if the member was given up only because its disk has been missing for too long. */
+  readonly isPresumed?: true;
 }
 
 /** Returns the fate of every seat on which etcd has run in the current epoch. */
@@ -58,10 +60,10 @@ function fateByStatus(pass: Pass, seat: DraftSeat, status: MemberStatus): Verdic
   if (renumbered !== null) return { fate: 'broken', evidence: renumbered };
   const { volumeTimeoutMs, recovery } = pass.spec;
   const problem = status.problem ?? `etcd cannot run (${phase})`;
+  const isDiskAway = identity === null || dataProblem === 'volume-missing';
   // Rely on `absentMs`, which keeps counting while a crash-looping etcd is briefly `running` after each start.
-  const isFailing = isDisabled(status) || (phase === 'running' && status.problem !== null);
-  if (isFailing && seat.taskEnd === null && seat.absentMs >= volumeTimeoutMs)
-    return { fate: 'broken', evidence: problem };
+  if (isFailing(status) && seat.taskEnd === null && seat.absentMs >= volumeTimeoutMs)
+    return { fate: 'broken', evidence: problem, ...(isDiskAway && { isPresumed: true }) };
   if (phase === 'running') {
     if (isStuck(pass, seat))
       return { fate: 'present', evidence: 'etcd names a leader but completes no read; its disk may hang' };
@@ -78,13 +80,16 @@ function fateByStatus(pass: Pass, seat: DraftSeat, status: MemberStatus): Verdic
     const backMs = keepsFailing(seat) ? Infinity : Math.abs(pass.seen.wallMs - seat.launchedAtMs);
     const waitedMs = Math.min(pass.record.outage?.waitedMs ?? 0, backMs);
     const isAwaited = waitedMs < Math.min(volumeTimeoutMs, recovery.reseedTimeoutMs);
-    return {
-      fate: isAwaited ? 'ended' : 'broken',
-      evidence: status.problem ?? 'the member’s data is not on its volume',
-    };
+    const evidence = status.problem ?? 'the member’s data is not on its volume';
+    return isAwaited ? { fate: 'ended', evidence } : { fate: 'broken', evidence, isPresumed: true };
   }
   if (seat.paused !== null) return { fate: 'present', evidence: `paused by ${seat.paused.by}` };
   return { fate: 'present', evidence: isDisabled(status) ? problem : 'etcd is stopped' };
+}
+
+/** Whether etcd cannot run, or runs only for the moment after a start. */
+export function isFailing(status: MemberStatus): boolean {
+  return isDisabled(status) || (status.phase === 'running' && status.problem !== null);
 }
 
 function fateWithoutStatus(pass: Pass, seat: DraftSeat): Verdict {
@@ -101,9 +106,9 @@ function fateWithoutStatus(pass: Pass, seat: DraftSeat): Verdict {
   if (hasEnded(pass, seat)) {
     if (lost !== null && isDataGone(seat)) return { fate: 'gone', evidence: lost.message };
     const evidence = `the task has terminated, and Mesos has not offered its volume for ${formatAge(absentMs)}`;
-    if (absentMs >= pass.spec.volumeTimeoutMs) return { fate: 'gone', evidence };
+    if (absentMs >= pass.spec.volumeTimeoutMs) return { fate: 'gone', evidence, isPresumed: true };
     if (keepsFailing(seat) && (pass.record.outage?.waitedMs ?? 0) >= pass.spec.volumeTimeoutMs) {
-      return { fate: 'gone', evidence: `every launch fails: ${taskEnd?.message}` };
+      return { fate: 'gone', evidence: `every launch fails: ${taskEnd?.message}`, isPresumed: true };
     }
     return { fate: 'ended', evidence: 'the task has terminated, and its volume may return' };
   }

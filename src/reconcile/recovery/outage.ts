@@ -60,16 +60,17 @@ export function trackOutage(pass: Pass, membership: Membership | null): void {
 
 /**
  * Asks the power check about each member from its first silence (invariant E2). A host that fails first is then known to
- * be off when the next one takes the quorum with it. In an outage, there is no time to wait for a request to fail.
+ * be off when the next one takes the quorum with it. In an outage, there is no time to wait for a request to fail, and
+ * the answer also tells whether a disk that was given up can return (rule E10).
  */
 export function requestPowerChecks(pass: Pass): void {
   const { seats, outage } = pass.record;
   const isSilent = (seat: DraftSeat): boolean =>
     liveStatus(pass, seat) === null &&
     (outage !== null || ((viewOf(pass, seat)?.failingMs ?? 0) > 0 && !isLaunching(pass, seat)));
-  const power = seats.filter(
-    (seat) => seat.data?.started === true && isSilent(seat) && !hasStopped(pass, seat),
-  );
+  const presumed = outage === null ? [] : seatIdsOf(fatesOf(pass).filter(({ isPresumed }) => isPresumed));
+  const isInDoubt = (seat: DraftSeat): boolean => !hasStopped(pass, seat) || presumed.includes(seat.id);
+  const power = seats.filter((seat) => seat.data?.started === true && isSilent(seat) && isInDoubt(seat));
   pass.requests = { ...pass.requests, power };
 }
 

@@ -27,6 +27,7 @@ import {
   whoMayStillRun,
 } from './lost-quorum.ts';
 import { stoppedAtMsOf } from './stops.ts';
+import { findReturnableDisk, rejectsOwnData } from './waiting.ts';
 import { choicesOf, excessOf } from './write-loss.ts';
 
 export const PAUSED = 'the recovery plan is paused';
@@ -43,7 +44,11 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
   const isStarting = fates.some(
     ({ status }) => status !== null && hasUnstartedDraft(pass, status) && status.phase !== 'failed',
   );
-  if (isStarting || !isQuorumLost(pass, fates, (member) => isBeyondRepair(member) || due.includes(member))) {
+  const [best] = choicesOf(pass, fates);
+  const isLossless = best?.loss.kind === 'complete';
+  const isGivenUp = (member: MemberFate): boolean => isBeyondRepair(member) || due.includes(member);
+  const isLost = (member: MemberFate): boolean => isGivenUp(member) || (isLossless && rejectsOwnData(member));
+  if (isStarting || !isQuorumLost(pass, fates, isLost)) {
     const isComplete = fates.every(({ fate }) => fate === 'present');
     const unknown = isComplete && hasFailedToElect(pass) ? unknownMemberOf(pass, fates) : null;
     return unknown === null ? waiting(describeWait(fates)) : { state: 'asking', message: unknown };
@@ -59,10 +64,9 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
   );
   if (running !== null) return waiting(running);
   const ended = fates.find(({ fate }) => fate === 'ended');
-  if (ended !== undefined) return waiting(`waiting for the disk of ${nameOf(ended.seat)}`);
+  if (ended !== undefined && !isLossless) return waiting(`waiting for the disk of ${nameOf(ended.seat)}`);
   const problem = archiveProblemOf(pass);
   if (isArchiveUnread(pass) && problem === null) return waiting('reading the archive');
-  const [best] = choicesOf(pass, fates);
   if (best === undefined) {
     const archive =
       pass.seen.archive === null ? 'no archive is configured' : 'the archive has no usable full backup';
@@ -83,7 +87,9 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
       message: 'the loss bound would pass --auto-reseed-max-loss during the fencing',
     };
   }
-  const { maxLossMs } = pass.spec.recovery;
+  // The logs have not been read yet. If they do not prove what is expected of them, the wait was cut short in vain.
+  const isEarly = !isQuorumLost(pass, fates, isGivenUp) || findReturnableDisk(pass, fates) !== undefined;
+  const maxLossMs = isEarly ? 0 : pass.spec.recovery.maxLossMs;
   openRecovery(pass, fates, { kind: 'quorum-loss', by: null, choice: best.source, maxLossMs });
   return { state: 'recovering', message: 'starting a recovery' };
 }
@@ -129,7 +135,12 @@ function objectionToActingAlone(pass: Pass, fates: readonly MemberFate[], loss: 
     ({ seat, hasDisk }) => hasDisk && !isCorrupt(seat) && isSuspected(pass, null, seat),
   );
   if (suspect !== undefined) return `the data of ${nameOf(suspect.seat)} is in doubt`;
-  return unknownMemberOf(pass, fates) ?? brakeOf(pass, fates) ?? excessOf(loss, maxLossMs);
+  const objection = unknownMemberOf(pass, fates) ?? brakeOf(pass, fates) ?? excessOf(loss, maxLossMs);
+  if (objection !== null || loss.kind === 'complete') return objection;
+
+  const away = findReturnableDisk(pass, fates);
+  if (away === undefined) return null;
+  return `the disk of ${nameOf(away.seat)} may still exist, and may hold writes that a recovery would lose`;
 }
 
 /** Describes a member that may exist but is missing from the cluster record. Returns `null` if there is none. */

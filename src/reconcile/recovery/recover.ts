@@ -23,6 +23,7 @@ import { considerRecovery, PAUSED, unknownMemberOf } from './policy.ts';
 import { followPlaces } from './read-place.ts';
 import { runTrial } from './rehearsal.ts';
 import { cancelled, publishSituation, recovering } from './situation.ts';
+import { allowLossAfterWait } from './waiting.ts';
 
 /** Detects a lost quorum and advances the recovery. See docs/contributing/spec/recovery.md. */
 export function recover(pass: Pass, membership: Membership | null): void {
@@ -66,6 +67,7 @@ function continueRecovery(
     const reason = reasonToCancel(pass, recovery, fates, membership);
     if (reason !== null) return cancel(reason);
     requestSurvey(pass);
+    allowLossAfterWait(pass, recovery, fates);
     replaceUnusableSeats(pass, recovery, fates);
   }
   replaceOutdatedSeats(pass, recovery);

@@ -52,7 +52,8 @@ describe('evidence', () => {
     world.offered.clear();
     world.run(world.spec.volumeTimeoutMs - 2_000);
     expectUntouched(world, 'waiting', /quorum may still return/);
-    world.untilEpoch(2);
+    world.run(3_000);
+    expectUntouched(world, 'asking', /may still exist/);
   });
 
   test('members whose launches keep failing are given up after --volume-timeout', () => {
@@ -61,7 +62,8 @@ describe('evidence', () => {
     for (const slot of ['etcd-1', 'etcd-2']) world.end(slot, 'ended');
     world.run(world.spec.volumeTimeoutMs - 2_000);
     expectUntouched(world, 'waiting', /quorum may still return/);
-    world.untilEpoch(2);
+    world.run(3_000);
+    expectUntouched(world, 'asking', /may still exist/);
   });
 
   test('no epoch begins while an old address answers with the old cluster ID', () => {

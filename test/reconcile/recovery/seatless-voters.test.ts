@@ -119,7 +119,7 @@ test('the wait for a mount begins when the host is back', () => {
   world.run(50_000);
   expect([world.last?.outlook?.members[0]?.fate, world.record.recovery]).toEqual(['ended', null]);
   world.run(15_000);
-  world.untilEpoch(2);
+  world.until(() => world.last?.outlook?.state === 'asking');
 });
 
 test.for([

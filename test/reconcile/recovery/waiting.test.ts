@@ -1,0 +1,145 @@
+import { describe, expect, test } from 'vitest';
+import type { MemberStatus } from '../../../src/protocol/member-status.ts';
+import type { SmallMember } from '../small-world.ts';
+import { RecoveryWorld } from './recovery-world.ts';
+
+/** What etcd 3.4 and 3.6 say about a database that is old, cut short or overwritten, and about a damaged log. */
+const REJECTIONS: readonly string[] = [
+  "failed to recover v3 backend from snapshot: failed to find database snapshot file (snap: snapshot file doesn't exist)",
+  'fatal error: fault',
+  'failed to open database: invalid database',
+  'panic: assertion failed: Page expected to be: 43, but self identifies as 0',
+  'panic: freepages: failed to get all reachable pages (page 0: invalid type: unknown<00>)',
+  'discovery failed: walpb: crc mismatch',
+];
+
+const OTHER_CAUSES: readonly string[] = [
+  'failed to open database: no space left on device',
+  'failed to open database: open member/snap/db: permission denied',
+  'flag provided but not defined: -quota',
+  'fatal error: runtime: out of memory',
+];
+
+/** A power cut has left two members whose etcd exits at every start. */
+class FailingWorld extends RecoveryWorld {
+  line = '';
+
+  failWith(line: string): this {
+    this.line = line;
+    this.cannotStart = ({ id }) => this.record.epoch.number === 1 && id !== 'seat-1';
+    for (const slot of ['etcd-1', 'etcd-2']) this.member(slot).phase = 'backing-off';
+    return this;
+  }
+
+  protected override status(member: SmallMember): MemberStatus {
+    const status = super.status(member);
+    if (member.phase !== 'backing-off' || status.etcd === null) return status;
+    return { ...status, etcd: { ...status.etcd, lastExit: { code: 2, signal: null, line: this.line } } };
+  }
+}
+
+describe('a majority that cannot start', () => {
+  test.each(REJECTIONS)('is recovered after a minute if its logs prove that nothing is lost: %s', (line) => {
+    const world = new FailingWorld().failWith(line);
+
+    world.run(58_000);
+    expect(world.record.recovery).toBeNull();
+
+    world.untilEpoch(2);
+    expect(world.report?.result?.loss).toEqual({ kind: 'complete' });
+  });
+
+  test.each(OTHER_CAUSES)('is awaited for --volume-timeout if its data is not at fault: %s', (line) => {
+    const world = new FailingWorld().failWith(line);
+
+    world.run(world.spec.volumeTimeoutMs - 2_000);
+
+    expect(world.story.filter((step) => step.startsWith('read-log'))).toEqual([]);
+    expect(world.last?.outlook?.state).toBe('waiting');
+  });
+
+  test('loses nothing before --volume-timeout if its logs turn out to be damaged', () => {
+    const world = new FailingWorld().failWith('discovery failed: walpb: crc mismatch');
+    world.logDamage.set('etcd-1', 'crc mismatch').set('etcd-2', 'crc mismatch');
+
+    world.run(world.spec.volumeTimeoutMs - 2_000);
+    expect(world.record.epoch.number).toBe(1);
+    expect(world.last?.outlook?.state).toBe('asking');
+
+    world.untilEpoch(2);
+    expect(world.report?.result?.loss.kind).toBe('possible');
+  });
+
+  test('does not wait for a disk that can add no write', () => {
+    const world = new FailingWorld().failWith('fatal error: fault');
+    world.end('etcd-0', 'ended');
+    world.offered.clear();
+
+    world.run(58_000);
+    world.untilEpoch(2);
+
+    expect(world.report?.result?.loss).toEqual({ kind: 'complete' });
+  });
+
+  test('still waits for a member that may be running', () => {
+    const world = new FailingWorld().failWith('fatal error: fault');
+    world.cutOff('etcd-0');
+
+    world.run(100_000);
+
+    expect(world.record.recovery).toBeNull();
+    expect(world.last?.outlook?.message).toMatch(/etcd-0 on host-1 may still be running/);
+  });
+
+  test('is left to an operator with --auto-reseed=false', () => {
+    const world = new FailingWorld({ isAutomatic: false }).failWith('fatal error: fault');
+
+    world.run(65_000);
+
+    expect(world.record.recovery).toBeNull();
+    expect(world.last?.outlook?.state).toBe('asking');
+  });
+});
+
+describe('disks that stay away', () => {
+  function worldWithoutTwoDisks(): RecoveryWorld {
+    const world = new RecoveryWorld();
+    for (const slot of ['etcd-1', 'etcd-2']) world.end(slot, 'ended');
+    world.offered.clear();
+    world.run(3 * world.spec.volumeTimeoutMs);
+    return world;
+  }
+
+  test('a timeout alone permits no recovery that may lose writes', () => {
+    const world = worldWithoutTwoDisks();
+    expect(world.record.recovery).toBeNull();
+    expect(world.last?.outlook).toMatchObject({
+      state: 'asking',
+      message: expect.stringMatching(/may still exist/),
+    });
+
+    expect(world.approve().outcome).toBe('done');
+    world.untilEpoch(2);
+  });
+
+  test('the recovery begins once the power check has spoken for each host', () => {
+    const world = worldWithoutTwoDisks();
+
+    world.power.set('host-2', 'off').set('host-3', 'on');
+    world.run(10_000);
+    expect(world.last?.outlook?.message).toMatch(/the disk of etcd-2 on host-3 may still exist/);
+
+    world.power.set('host-3', 'off');
+    world.untilEpoch(2);
+    expect(world.report?.by).toBeNull();
+  });
+
+  test('the recovery begins once their agents are marked gone', () => {
+    const world = worldWithoutTwoDisks();
+
+    world.loseAgents('etcd-1', 'etcd-2');
+    world.untilEpoch(2);
+
+    expect(world.report?.by).toBeNull();
+  });
+});
