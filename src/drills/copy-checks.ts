@@ -56,10 +56,10 @@ export function createCopyChecks(site: CopySite, connect: Connect): CopyChecks {
         recovery,
         memberUrls: (await until(patience, 'the status', () => site.view())).endpoints.client,
         data: { keys: before?.keys ?? 0, bytes: before?.bytes ?? 0, intact },
-        timeouts: timeouts.map(({ option, skipped }) => ({
+        timeouts: timeouts.map(({ option, wait = option, skipped }) => ({
           option,
           drillMs: skipped ? 0 : (copy[option] ?? 0),
-          productionMs: production[option] ?? 0,
+          productionMs: production[wait] ?? production[option] ?? 0,
         })),
         notes: [
           note ?? null,

@@ -17,7 +17,12 @@ export interface Script<Needed extends Faults> {
   readonly name: string;
   readonly repair: RepairName;
   /** The timeouts that the repair waits for. Those that are `skipped` delay it only in production. */
-  readonly timeouts?: readonly { readonly option: string; readonly skipped?: true }[];
+  readonly timeouts?: readonly {
+    readonly option: string;
+    /** The name of the wait in production, if the option has a default of its own for this failure. */
+    readonly wait?: string;
+    readonly skipped?: true;
+  }[];
   /** What else would be different in production. */
   readonly note?: string;
   play(scene: Scene<Needed>): Promise<void>;

@@ -97,8 +97,8 @@ export const MEMBER_DRILLS: readonly Drill<CopyFaults>[] = [
     risks: `${ELECTION} ${ONE_LESS}`,
     sizeMin: 3,
     repair: 'new-member',
-    timeouts: [{ option: 'unreachable-timeout', skipped: true }],
-    note: 'Mesos adds the time to miss the agent: the master’s --agent_ping_timeout times --max_agent_ping_timeouts, which is 300 s on DC/OS. Marking the agent as gone, as the drill does, ends both waits.',
+    timeouts: [{ option: 'unreachable-timeout', wait: 'dead-host', skipped: true }],
+    note: 'Mesos must also miss the agent, which takes the master’s --agent_ping_timeout times --max_agent_ping_timeouts: 300 s on DC/OS. That time adds to an --unreachable-timeout that is set. Marking the agent as gone, as the drill does, ends both waits.',
     play: (scene) => loseHost(scene, scene.leader),
   },
   {

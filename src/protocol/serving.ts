@@ -86,6 +86,11 @@ export class ServingJudge {
     return this.#verdict;
   }
 
+  /** The length of the latest period in which the member has passed its reads. */
+  get passingMs(): number {
+    return this.#run === NO_PERIOD ? 0 : this.#run.lastMs - this.#run.firstMs;
+  }
+
   /** @param others the judges of the other members of the same cluster */
   note(report: ReadReport, atMs: number, others: readonly ServingJudge[]): void {
     const { process, isBusy, passAgeMs, triedMs = Number.POSITIVE_INFINITY, appliedIndex } = report;

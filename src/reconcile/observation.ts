@@ -24,6 +24,8 @@ export interface Spec {
   readonly bootstrapWindowMs: number;
   /** How long to wait before replacing a member whose task is unreachable. Default 20 min. */
   readonly unreachableTimeoutMs: number;
+  /** The shorter wait for a single silent member on an unreachable agent. Absent if `--unreachable-timeout` is set. */
+  readonly silenceTimeoutMs?: number | undefined;
   /** How long to wait for Mesos to offer a member's volume again after the task exits. Defaults to 15 minutes. */
   readonly volumeTimeoutMs: number;
   /** How long to wait for a newly launched supervisor to respond. Default 5 min. */
@@ -146,6 +148,8 @@ export interface MemberView {
   readonly notServingMs: number;
   /** What the member's linearizable reads show, as of its latest status. Absent if there is no such evidence. */
   readonly serving?: Serving;
+  /** For how long the member was seen to pass those reads without a break, which takes a quorum. Default 0. */
+  readonly passingMs?: number;
 }
 
 /** An immutable snapshot of the observed state. */

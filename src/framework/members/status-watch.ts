@@ -246,5 +246,6 @@ function viewOf(watch: Watch, nowMs: number, realNowMs: number): MemberView {
     failingMs: watch.failingSinceMs === null ? 0 : Math.max(1, nowMs - watch.failingSinceMs),
     notServingMs: watch.notServing?.forMs ?? 0,
     serving: watch.judge.verdict,
+    passingMs: watch.judge.passingMs,
   };
 }

@@ -31,7 +31,7 @@ const placeFields = PUBLIC_PLACE_OPTIONS.map(({ key, kind }) => [
 /** What a drill on a copy needs to know about the scheduler's options. */
 export const drillSettingsSchema = z.object({
   etcd: z.object(etcdOptions.shape),
-  /** The timeouts in milliseconds, keyed by the name of their option. */
+  /** The timeouts in milliseconds, keyed by the name of their option. `dead-host` is the wait for a single one. */
   timeouts: z.record(z.string(), z.number().min(0)),
   /** Where the archive is, without keys or credentials. `null` if there is no archive. */
   archive: z.object({ archive: z.string(), ...(Object.fromEntries(placeFields) as object) }).nullable(),

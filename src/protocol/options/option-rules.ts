@@ -9,6 +9,7 @@ import { isConfig } from './option-flags.ts';
 import { findOption } from './option-names.ts';
 import { contradiction, type OptionProblem, type Rule } from './option-reading.ts';
 import type { GivenOptions, SchedulerOptions } from './options.ts';
+import { DEFAULT_UNREACHABLE_MS } from './recovery-options.ts';
 
 export function validateOptions(given: GivenOptions, options: SchedulerOptions): readonly OptionProblem[] {
   const broken = [
@@ -116,7 +117,7 @@ function timeoutRules(options: SchedulerOptions): readonly Rule[] {
   ];
   return [
     atLeast('--reseed-timeout', reseedTimeoutMs, 10 * electionTimeoutMs),
-    atLeast('--unreachable-timeout', unreachableTimeoutMs, electionTimeoutMs),
+    atLeast('--unreachable-timeout', unreachableTimeoutMs ?? DEFAULT_UNREACHABLE_MS, electionTimeoutMs),
   ];
 }
 

@@ -1,4 +1,4 @@
-import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from '../../base/duration.ts';
+import { DAY_MS, formatDuration, HOUR_MS, MINUTE_MS, SECOND_MS } from '../../base/duration.ts';
 import { CLUSTER_SIZES, DEFAULT_CLUSTER_SIZE } from '../identifiers.ts';
 import { ACCESS_OPTIONS } from './access-options.ts';
 import { ARCHIVE_OPTIONS } from './archive-options.ts';
@@ -24,7 +24,7 @@ import {
   zooKeeperKind,
 } from './option-kinds.ts';
 import { flag, key, type OptionSpec, option, platform, variable, variable2019 } from './option-spec.ts';
-import { RECOVERY_OPTIONS } from './recovery-options.ts';
+import { DEFAULT_SILENCE_MS, DEFAULT_UNREACHABLE_MS, RECOVERY_OPTIONS } from './recovery-options.ts';
 import { TLS_OPTIONS } from './tls-options.ts';
 
 const ROLE = /^(?!\*$|\.\.?$|-|\/)(?!.*\/\/)(?!.*\/$)[^\s\\]{1,200}$/;
@@ -431,7 +431,7 @@ export const OPTIONS = {
     name: 'unreachable-timeout',
     group: 'repair',
     kind: durationKind(SECOND_MS, 7 * DAY_MS),
-    initial: 20 * MINUTE_MS,
+    whenAbsent: `${formatDuration(DEFAULT_UNREACHABLE_MS)}, or ${formatDuration(DEFAULT_SILENCE_MS)} of silence if it is the only missing member`,
     about: 'How long an agent may be unreachable, or its etcd may hang, before the member is replaced.',
   }),
   volumeTimeoutMs: option({

@@ -1,4 +1,4 @@
-import { DAY_MS, HOUR_MS, SECOND_MS } from '../../base/duration.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from '../../base/duration.ts';
 import { URL_EXAMPLES } from '../stores/store-kinds.ts';
 import { archiveLocationKind } from './archive-options.ts';
 import { choiceKind, durationKind, type OptionKind, pathKind, switchKind } from './option-kinds.ts';
@@ -22,6 +22,10 @@ const programKind: OptionKind<string> = {
   ...pathKind,
   accepts: 'the path of a program, or its name in PATH, without arguments',
 };
+
+/** The two waits of a scheduler without `--unreachable-timeout`. If that is set, it is the only one (rule H14). */
+export const DEFAULT_UNREACHABLE_MS = 20 * MINUTE_MS;
+export const DEFAULT_SILENCE_MS = 5 * MINUTE_MS;
 
 export const RECOVERY_OPTIONS = {
   reseedTimeoutMs: option({

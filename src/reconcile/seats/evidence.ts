@@ -16,6 +16,7 @@ import {
   membershipOf,
 } from '../members/membership.ts';
 import { amendData, compareLogs, raiseFloor } from '../members/seat-data.ts';
+import { isSilentTooLong } from '../members/silence.ts';
 import { hasTimedOut } from '../members/timeouts.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, viewOf } from '../pass.ts';
 import { hasQuorum } from '../quorum.ts';
@@ -69,6 +70,7 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
       return;
     case 'unreachable':
       timeAbsence(pass, membership, seat, evidence.kind);
+      if (hasBrokenSilence(pass, seat)) reinstateIfReturned(pass, seat);
       return;
     case 'over':
       if (seat.taskEnd === null || outranks(evidence.end, seat.taskEnd)) {
@@ -83,6 +85,13 @@ function recordTaskState(pass: Pass, membership: Membership | null, seat: DraftS
       if (mesos.offered.get(seat.id)?.volume === true) reinstateIfReturned(pass, seat);
       return;
   }
+}
+
+/** A member that was given up for its silence may answer long before its agent has found back to the master. */
+function hasBrokenSilence(pass: Pass, seat: DraftSeat): boolean {
+  const status = freshStatus(pass, seat);
+  const isEarly = seat.lost?.cause === 'unreachable' && !hasTimedOut(pass, seat);
+  return isEarly && status !== null && hasAnswered(status);
 }
 
 /** An unusable copy on the volume counts as a failed launch only if the next task has nothing to download. */
@@ -177,8 +186,19 @@ function abandonIfLost(
   // A member that was only to leave is awaited in an outage, until its agent is known to be gone.
   if (!isProvisional && !(mayServe && membership === null && pass.seen.mesos.agentsGone.has(seat.agentId)))
     return;
-  const found = findLoss(pass, seat, mayAbandon) ?? (mayAbandon ? lossIfStuck(pass, membership, seat) : null);
+  const found =
+    findLoss(pass, seat, mayAbandon) ?? (mayAbandon ? lossBesideQuorum(pass, membership, seat) : null);
   if (found !== null) abandonSeat(seat, found);
+}
+
+function lossBesideQuorum(pass: Pass, membership: Membership | null, seat: DraftSeat): Loss | null {
+  if (!isSilentTooLong(pass, membership, seat)) return lossIfStuck(pass, membership, seat);
+
+  const seconds = Math.round((viewOf(pass, seat)?.failingMs ?? 0) / 1000);
+  return {
+    cause: 'unreachable',
+    message: `${seat.hostname} has been silent for ${seconds} s, and is unreachable from the master`,
+  };
 }
 
 /** The cause `task-gone` makes the successor avoid the agent, and takes the seat back if the member serves again. */

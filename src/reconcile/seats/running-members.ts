@@ -8,6 +8,7 @@ import { hasUnstartedDraft, mustRaiseRevision, showsEarlierEpoch } from '../memb
 import { whatFollowsFailures } from '../members/failing-launches.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { mayResume, resumptionOf } from '../members/safe-to-start.ts';
+import { silenceLeftMs } from '../members/silence.ts';
 import { isLaunching, relaunchWaitMs, timeoutMsOf } from '../members/timeouts.ts';
 import {
   BUSY_WAKE_MS,
@@ -50,7 +51,7 @@ export function keepMembersRunning(pass: Pass, membership: Membership | null): v
       continue;
     }
     if (seat.lost !== null && !isStillNeeded(pass, membership, seat)) continue;
-    if (membership !== null) explainAbsence(pass, seat);
+    if (membership !== null) explainAbsence(pass, membership, seat);
     if (seat.taskEnd !== null) requestRelaunch(pass, membership, seat);
     else if (pass.record.recovery === null || !isKnown) startEtcd(pass, membership, seat);
   }
@@ -61,20 +62,37 @@ export function keepMembersRunning(pass: Pass, membership: Membership | null): v
 const ABSENCE_MS_MIN = 5_000;
 
 /** Says what will happen to a member whose host may be dead, and when. */
-function explainAbsence(pass: Pass, seat: DraftSeat): void {
+function explainAbsence(pass: Pass, membership: Membership, seat: DraftSeat): void {
   if (seat.lost !== null || seat.data?.started !== true || isLaunching(pass, seat)) return;
   const kind = evidenceOf(pass, seat.task)?.kind;
   const isReported = kind === 'unreachable' || kind === 'over';
   const silentMs = viewOf(pass, seat)?.failingMs ?? 0;
   if (kind !== 'unreachable' && (isReported ? seat.absentMs : silentMs) < ABSENCE_MS_MIN) return;
-  const timeoutMs = timeoutMsOf(pass, seat);
-  const when = isReported
-    ? `in ${formatAge(Math.max(0, timeoutMs - seat.absentMs))}, after ${formatAge(timeoutMs)} in all`
-    : `${formatAge(timeoutMs)} after Mesos reports the agent as unreachable`;
+  const when = describeReplacementTime(pass, membership, seat, isReported);
   const message = isReplacementPaused(pass, seat.slot)
     ? `the member on ${seat.hostname} is unreachable, and is not replaced while the recovery plan is paused`
     : sentences`unless the member on ${seat.hostname} comes back, it will be replaced ${when}. To skip the wait, run ${command('pod replace', seat.slot)}`;
   block(pass, 'member-away', seat.slot, message);
+}
+
+function describeReplacementTime(
+  pass: Pass,
+  membership: Membership,
+  seat: DraftSeat,
+  isReported: boolean,
+): string {
+  const timeoutMs = timeoutMsOf(pass, seat);
+  const leftMs = Math.max(0, timeoutMs - seat.absentMs);
+  const shortMs = silenceLeftMs(pass, membership, seat);
+
+  if (shortMs === null || shortMs > leftMs) {
+    if (isReported) return `in ${formatAge(leftMs)}, after ${formatAge(timeoutMs)} in all`;
+    return `${formatAge(timeoutMs)} after Mesos reports the agent as unreachable`;
+  }
+
+  if (isReported) return `in ${formatAge(shortMs)}`;
+  if (shortMs === 0) return 'as soon as Mesos reports the agent as unreachable';
+  return `in ${formatAge(shortMs)}, if Mesos has reported the agent as unreachable by then`;
 }
 
 function requestSeat(pass: Pass, slot: string): void {

@@ -5,6 +5,7 @@ import { placementRulesOf } from '../../framework/placement/placement-rules.ts';
 import { flattenFrameworkName } from '../../protocol/identifiers.ts';
 import { etcdOptionsOf } from '../../protocol/options/etcd-options.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { DEFAULT_SILENCE_MS, DEFAULT_UNREACHABLE_MS } from '../../protocol/options/recovery-options.ts';
 import { frameworkNodes } from '../../zookeeper/nodes.ts';
 import type { MemberArtifact } from '../artifact/member-artifact.ts';
 import { drillSettingsOf } from '../drills/drill-settings.ts';
@@ -52,7 +53,8 @@ export function schedulerConfigOf(
       beginsAnew: options.bootstrap === 'new',
       adoptsMinority: options.bootstrap === 'restore',
       bootstrapWindowMs: options.bootstrapWindowMs,
-      unreachableTimeoutMs: options.unreachableTimeoutMs,
+      unreachableTimeoutMs: options.unreachableTimeoutMs ?? DEFAULT_UNREACHABLE_MS,
+      silenceTimeoutMs: options.unreachableTimeoutMs === null ? DEFAULT_SILENCE_MS : undefined,
       volumeTimeoutMs: options.volumeTimeoutMs,
       launchTimeoutMs: options.launchTimeoutMs,
       killGraceMs: options.killGraceMs,
