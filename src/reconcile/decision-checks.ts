@@ -7,7 +7,7 @@ import { isVolumeGone, objectionToDestroying, type Target } from './destruction.
 import { consequencesOf, isCorrupt } from './losses.ts';
 import { isServing, memberOf } from './members/membership.ts';
 import type { Observation } from './observation.ts';
-import { slotIndexOf } from './pass.ts';
+import { isSurplus } from './pass.ts';
 import { objectionToPromotion, objectionToRemoval, objectionToStoppingVoter } from './quorum.ts';
 
 /*
@@ -217,9 +217,9 @@ const earlyRelease: Check = ({ before, seen, decision: { listed }, after }) => {
     if (seat.data?.started !== true || isLeftBehind) return null;
     if (listed === null)
       return `seat ${seat.id} would be released before a quorum has confirmed the member list`;
-    const isSurplus = leaving?.lost?.cause === 'surplus' || slotIndexOf(seat.slot) >= after.size;
+    const isUnneeded = leaving?.lost?.cause === 'surplus' || isSurplus({ record: after }, seat.slot);
     const isReplaced = after.seats.some((other) => other.slot === seat.slot && isServing(listed, other));
-    return isSurplus || isReplaced
+    return isUnneeded || isReplaced
       ? null
       : `seat ${seat.id} would be released before the replacement for ${seat.slot} has become a voter`;
   });

@@ -7,7 +7,7 @@ import type { MemberList } from './decision.ts';
 import { consequencesOf, isCorrupt } from './losses.ts';
 import { isServing, memberOf } from './members/membership.ts';
 import type { Stray } from './observation.ts';
-import { type Facts, freshStatus, slotIndexOf } from './pass.ts';
+import { type Facts, freshStatus, isSurplus } from './pass.ts';
 import { isEveryVoterHealthy } from './quorum.ts';
 import { rulesOf } from './recovery-kinds.ts';
 
@@ -96,7 +96,7 @@ function objectionToStray({ record }: Facts, listed: MemberList | null, stray: S
   if (stray.unread !== undefined) return refusal('until it has been read');
   const isReplaced =
     listed !== null &&
-    (slotIndexOf(stray.slot) >= record.size
+    (isSurplus({ record }, stray.slot)
       ? isEveryVoterHealthy(listed.set)
       : record.seats.some((seat) => seat.slot === stray.slot && isServing(listed, seat)));
   return isReplaced ? null : refusal(`until ${stray.slot} has a healthy voter`);

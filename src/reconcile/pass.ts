@@ -160,15 +160,23 @@ export function nameOf({ slot, hostname }: Pick<Seat, 'slot' | 'hostname'>): str
   return `${slot} on ${hostname}`;
 }
 
-export function slotsOf(size: number): string[] {
-  return Array.from({ length: size }, (_, index) => `etcd-${index}`);
+/** Returns the names of the slots. Members keep their names in a scale-down, so the numbers may have gaps. */
+export function slotsOf({ size, slots }: Pick<ClusterRecord, 'size' | 'slots'>): readonly string[] {
+  return slots ?? Array.from({ length: size }, (_, index) => `etcd-${index}`);
+}
+
+/** Returns the slots that may have members. During a resize, these include the ones from before it. */
+export function slotsInUseOf(record: ClusterRecord): readonly string[] {
+  const { scaling } = record;
+  const former = scaling === null ? [] : slotsOf({ size: scaling.from, slots: scaling.slots });
+  return [...new Set([...slotsOf(record), ...former])];
 }
 
 export function slotIndexOf(slot: string): number {
   return Number(slot.replace(/^etcd-/, ''));
 }
 
-/** Whether the slot is not needed at the desired cluster size, such as `etcd-3` in a cluster of three. */
-export function isSurplus({ record }: Pass, slot: string): boolean {
-  return slotIndexOf(slot) >= record.size;
+/** Whether the slot is not one of those that the cluster is to have. */
+export function isSurplus({ record }: Pick<Facts, 'record'>, slot: string): boolean {
+  return !slotsOf(record).includes(slot);
 }

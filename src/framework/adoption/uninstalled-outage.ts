@@ -46,7 +46,7 @@ export async function outageAfterUninstall(
     knownRevision: highestUint64(['0', ...end.revisions.map(({ revision }) => revision)]),
     vouched: [],
     // A voter without a seat is named by its slot.
-    stopped: Object.fromEntries(slotsOf(record.size).map((slot) => [slot, stop])),
+    stopped: Object.fromEntries(slotsOf(record).map((slot) => [slot, stop])),
     waitedMs: 0,
     leaderlessMs: 0,
   };

@@ -2,7 +2,7 @@ import type { PlanStatus } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Leaving, Seat } from '../../protocol/record/seat.ts';
 import type { Observation } from '../../reconcile/observation.ts';
-import { slotIndexOf, slotsOf } from '../../reconcile/pass.ts';
+import { isSurplus, slotIndexOf, slotsInUseOf } from '../../reconcile/pass.ts';
 import { type Phase, phaseOf, type Step, step } from './plan-parts.ts';
 
 /**
@@ -10,14 +10,14 @@ import { type Phase, phaseOf, type Step, step } from './plan-parts.ts';
  * highest slot. The plan is empty once the seats of those slots have been released.
  */
 export function decommissionPhases(record: ClusterRecord, seen: Observation | null): Phase[] {
-  const { scaling, seats, leaving, size } = record;
+  const { seats, leaving } = record;
   const slots = new Set([
-    ...slotsOf(scaling?.from ?? size),
+    ...slotsInUseOf(record),
     ...seats.map(({ slot }) => slot),
     ...leaving.filter(({ seat }) => seat.lost?.cause === 'surplus').map(({ seat }) => seat.slot),
   ]);
   return [...slots]
-    .filter((slot) => slotIndexOf(slot) >= size)
+    .filter((slot) => isSurplus({ record }, slot))
     .sort((one, other) => slotIndexOf(other) - slotIndexOf(one))
     .map((slot) => phaseOf(slot, 'serial', stepsOf(record, seen, slot)));
 }

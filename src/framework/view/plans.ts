@@ -57,7 +57,7 @@ function archivePhases({ record, decision }: Pick<SchedulerSnapshot, 'record' | 
 }
 
 function deployPhase(record: ClusterRecord | null, seen: Observation | null, spec: Spec): Phase {
-  const slots = slotsOf(record?.size ?? spec.size ?? DEFAULT_CLUSTER_SIZE);
+  const slots = slotsOf(record ?? { size: spec.size ?? DEFAULT_CLUSTER_SIZE });
   return phaseOf(
     'etcd',
     'parallel',

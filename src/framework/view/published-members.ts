@@ -18,7 +18,7 @@ type Known = Pick<SchedulerSnapshot, 'observation' | 'decision'> &
   Partial<Pick<SchedulerSnapshot, 'archive'>>;
 
 export function membersOf(record: ClusterRecord, known: Known): PublishedMember[] {
-  const slots = slotsOf(record.size);
+  const slots = slotsOf(record);
   const extra = record.seats.map((seat) => seat.slot).filter((slot) => !slots.includes(slot));
   return [...slots, ...new Set(extra)].flatMap((slot) => {
     const seats = record.seats.filter((seat) => seat.slot === slot);

@@ -23,7 +23,7 @@ export function recoveryPhases(record: ClusterRecord, known: Known): Phase[] {
   const cluster = whole.length === 0 ? [] : [phaseOf('cluster', 'serial', whole)];
   // A recovery stops the members on purpose, so do not list them as failed.
   if (record.epoch.phase !== 'formed' || record.recovery !== null) return cluster;
-  const members = slotsOf(record.size)
+  const members = slotsOf(record)
     .map((slot) => ({ slot, steps: stepsOf(record, known, slot) }))
     .filter(({ steps }) => steps.length > 0)
     .map(({ slot, steps }) => phaseOf(slot, 'serial', steps));

@@ -21,7 +21,7 @@ export function tlsPlan(
     phaseOf(
       name,
       'serial',
-      slotsOf(record.size).map((slot) =>
+      slotsOf(record).map((slot) =>
         step(stepName(slot), statusOf(record, observation, slot, isDone), what),
       ),
     );

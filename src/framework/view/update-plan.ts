@@ -35,7 +35,7 @@ export function updatePlan(record: ClusterRecord, seen: Observation | null, spec
   const context = { pass, target, waits: wait?.message ?? null };
   const steps = [
     ...backupStep(record, context),
-    ...slotsOf(record.size).map((slot) => stepOf(record, slot, context)),
+    ...slotsOf(record).map((slot) => stepOf(record, slot, context)),
   ];
   const strategy = spec.updateStrategy === 'canary' ? 'serial-canary' : 'serial';
   const plan = planOf('update', strategy, [phaseOf('etcd', strategy, steps)]);

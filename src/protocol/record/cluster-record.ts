@@ -60,6 +60,8 @@ const plansSchema = z.strictObject({
     .max(32),
 });
 
+const slotsSchema = z.array(slotName).min(1).max(7);
+
 const epochSchema = z.strictObject({
   number: z.number().int().min(1),
   attempt: z.number().int().min(1),
@@ -129,6 +131,8 @@ export const recordSchema = z.strictObject({
   generation: z.number().int().min(1),
   /** The target number of members. It shrinks only if the members that stay are a quorum. Owner: cluster/scaling.ts */
   size: z.number().int().min(1).max(7),
+  /** The names of those members, in order. Absent if their numbers have no gap. Owner: cluster/ */
+  slots: slotsSchema.optional(),
   /**
    * The value that `--cluster-size` had when an operator last scaled the cluster manually. The scheduler ignores the
    * option until its value changes. `null` if the option has not been overridden. Owner: cluster/scaling.ts
@@ -137,8 +141,10 @@ export const recordSchema = z.strictObject({
   /** Set from a change of `size` until every slot has a voter and none is surplus. Owner: cluster/scaling.ts */
   scaling: z
     .strictObject({
-      /** Slots `etcd-0` to `etcd-<from - 1>` may still have members during the resize. */
+      /** The number of slots that the cluster had before the resize. They may still have members. */
       from: z.number().int().min(1).max(7),
+      /** The names of those slots. Absent if their numbers have no gap. */
+      slots: slotsSchema.optional(),
       by: operatorName,
       atMs: wallMs,
       /**

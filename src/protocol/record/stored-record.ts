@@ -161,6 +161,8 @@ function from10(old: Fields): Fields {
 }
 
 function needsSchema11(record: ClusterRecord): boolean {
+  // Earlier releases would remove the healthy members whose numbers are beyond the size.
+  if ((record.slots ?? record.scaling?.slots) !== undefined) return true;
   // Earlier releases would destroy writes that are not archived.
   return record.uninstall?.confirmed === true;
 }

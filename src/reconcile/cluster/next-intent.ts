@@ -55,7 +55,7 @@ function promotionOfLearner(pass: Pass, membership: Membership): Change | undefi
 function removalOfUnknownMember(pass: Pass, membership: Membership): Change | undefined {
   const unknown = membership.members.find((member) => isUnexplained(pass, membership, member));
   if (unknown === undefined) return undefined;
-  const slots = slotsOf(pass.record.size);
+  const slots = slotsOf(pass.record);
   const matchingSeat = pass.record.seats.find((seat) => unknown.peerUrls.includes(peerUrlOf(seat)));
   // Find the slot by peer URL first, because a member has no name in etcd's member list until it has started.
   const slot = matchingSeat?.slot ?? slots.find((name) => name === unknown.name) ?? slots[0] ?? 'etcd-0';
@@ -149,7 +149,7 @@ function additionToEmptySlot(pass: Pass, membership: Membership): Change | undef
   if (lostVoters(pass, membership).length > 0) return undefined;
   const { size } = pass.record;
   if (membership.set.voters.size - surplusVoters(pass, membership).length >= size) return undefined;
-  for (const slot of slotsOf(size)) {
+  for (const slot of slotsOf(pass.record)) {
     if (seatsOf(pass, slot).some((seat) => memberOf(membership, seat) !== undefined)) continue;
     const successor = successorOf(pass, membership, slot);
     if (successor === undefined) continue;
@@ -195,7 +195,7 @@ export function deadVoters(pass: Pass, membership: Membership): LostVoter[] {
 /** Returns the voters whose seats were never found after an adoption, or were released by a cancelled recovery. */
 export function membersWithoutSeat(pass: Pass, membership: Membership): EtcdMember[] {
   if (!mayHaveForgottenVoters(pass.record)) return [];
-  const slots = slotsOf(pass.record.size);
+  const slots = slotsOf(pass.record);
   return membership.members.filter(
     (member) =>
       !member.isLearner &&

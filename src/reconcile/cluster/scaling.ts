@@ -66,7 +66,7 @@ export function objectionToSize(pass: Pass, membership: Membership | null, size:
 
 /** Checks that enough healthy members would remain after a scale-down to form a quorum (invariant S1). */
 function objectionToShrink(pass: Pass, { set, ...rest }: Membership, size: number): Objection {
-  const staying = slotsOf(size).filter((slot) =>
+  const staying = slotsOf({ size }).filter((slot) =>
     seatsOf(pass, slot).some((seat) => {
       const member = memberOf(rest, seat);
       return member !== undefined && set.voters.has(member.id) && set.healthy.has(member.id);
@@ -74,7 +74,7 @@ function objectionToShrink(pass: Pass, { set, ...rest }: Membership, size: numbe
   );
   const quorum = quorumOf(size);
   if (staying.length >= quorum) return null;
-  const [first, last] = [slotsOf(size)[0], slotsOf(size).at(-1)];
+  const [first, last] = [slotsOf({ size })[0], slotsOf({ size }).at(-1)];
   const remaining = first === last ? first : `${first} to ${last}`;
   return `only ${remaining} would remain, with ${staying.length} of ${size} members healthy; a quorum needs ${quorum}`;
 }
@@ -239,7 +239,7 @@ function reviewRemoval(pass: Pass, membership: Membership): void {
     if (isWanted || objectionToDecommission(pass, membership, open) !== null) dropRemoval(pass, open);
   }
   if (scaling === null) return;
-  const isStandIn = slotsOf(pass.record.size).some((slot) =>
+  const isStandIn = slotsOf(pass.record).some((slot) =>
     seatsOf(pass, slot).every(({ lost }) => lost !== null),
   );
   scaling.standInMs = isStandIn ? scaling.standInMs + pass.seen.elapsedMs : 0;
@@ -292,7 +292,7 @@ function closeScaling(pass: Pass, membership: Membership): void {
   const { record } = pass;
   if (record.scaling === null) return;
   const votes = (seat: DraftSeat): boolean => memberOf(membership, seat)?.isLearner === false;
-  const isFull = slotsOf(record.size).every((slot) => seatsOf(pass, slot).some(votes));
+  const isFull = slotsOf(record).every((slot) => seatsOf(pass, slot).some(votes));
   const hasSurplus = surplusVoters(pass, membership).length > 0;
   if (isFull && !hasSurplus && record.seats.every(({ slot }) => !isSurplus(pass, slot)))
     record.scaling = null;

@@ -4,7 +4,7 @@ import type { EtcdMember } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { SEATLESS_MAX, type SeatlessVoter } from '../../protocol/record/recovery.ts';
 import { type Membership, memberOf, witnessesOf } from '../members/membership.ts';
-import { everySeatOf, type Pass, seatsOf, slotsOf } from '../pass.ts';
+import { everySeatOf, isSurplus, type Pass, seatsOf, slotsInUseOf } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 
 /*
@@ -42,11 +42,11 @@ export function recordVoters(pass: Pass, membership: Membership | null): void {
 
 /** Voters may have been added since a scheduler last saw a quorum. A member that lags also lists our former members. */
 function unconfirmedVotersOf(pass: Pass): readonly SeatlessVoter[] {
-  const { epoch, size } = pass.record;
+  const { epoch } = pass.record;
   return witnessesOf(pass)
     .filter(({ probe }) => probe.clusterId === epoch.clusterId)
     .flatMap(({ probe }) => seatlessAmong(pass, probe.localMembers))
-    .filter(({ name }) => !slotsOf(size).includes(name));
+    .filter(({ name }) => isSurplus(pass, name));
 }
 
 function seatlessAmong(pass: Pass, members: readonly EtcdMember[]): readonly SeatlessVoter[] {
@@ -96,7 +96,7 @@ function startedSeats({ record }: Pass): Pass['record']['seats'] {
 
 /** An abandoned member may have been removed, and a slot without a member may have a voter that was forgotten. */
 function votersBySeats(pass: Pass): Voters {
-  const { size, scaling, intent } = pass.record;
+  const { intent } = pass.record;
   const seats = startedSeats(pass);
   const holdersOf = (slot: string): number =>
     seatsOf(pass, slot).filter((seat) => seats.includes(seat) && seat.id !== intent?.add?.seat).length;
@@ -105,7 +105,7 @@ function votersBySeats(pass: Pass): Voters {
     certain: certain.map(({ id }) => id),
     uncertain: [
       ...seats.filter((seat) => !certain.includes(seat)).map(({ id }) => id),
-      ...slotsOf(Math.max(size, scaling?.from ?? 0)).filter((one) => seats.every(({ slot }) => slot !== one)),
+      ...slotsInUseOf(pass.record).filter((one) => seats.every(({ slot }) => slot !== one)),
     ],
   };
 }

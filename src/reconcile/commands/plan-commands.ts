@@ -206,7 +206,7 @@ function forceComplete(pass: Pass, command: PlanCommand): CommandAnswer {
   const { record } = pass;
   const { rollout } = record;
   if (step === FULL_STEP && rollout !== null) return skipFullBackup(pass, command);
-  const slot = slotsOf(record.size).find((one) => stepName(one) === step);
+  const slot = slotsOf(record).find((one) => stepName(one) === step);
   if (rollout === null) {
     return refused(
       'no update is in progress',

@@ -235,5 +235,5 @@ export function seatIdsOf(fates: readonly MemberFate[]): readonly string[] {
 /** Nothing is known of these members of an adopted cluster, not even their hosts. */
 export function listSlotsNotFound({ record }: Pass, fates: readonly MemberFate[]): readonly string[] {
   if (record.epoch.source.kind !== 'adopted') return [];
-  return slotsOf(record.size).filter((slot) => fates.every(({ seat }) => seat.slot !== slot));
+  return slotsOf(record).filter((slot) => fates.every(({ seat }) => seat.slot !== slot));
 }

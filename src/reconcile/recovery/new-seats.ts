@@ -65,7 +65,7 @@ export function candidatesOf(pass: Pass): readonly DraftSeat[] {
     const status = seat.taskEnd === null ? liveStatus(pass, seat) : null;
     return status !== null && canHoldMember(status) && mayFound(seat);
   };
-  return slotsOf(pass.record.size).flatMap((slot) => {
+  return slotsOf(pass.record).flatMap((slot) => {
     const ready = seatsOf(pass, slot).filter(isReady);
     return ready.find(({ lost }) => lost === null) ?? ready[0] ?? [];
   });
@@ -78,7 +78,7 @@ export function mayAnotherFound(pass: Pass, ready: readonly DraftSeat[]): boolea
     seat.lost === null || candidates.includes(seat) || (mayFound(seat) && isLaunching(pass, seat));
   const mayFindSeat = (slot: string): boolean =>
     pass.spec.recovery.awaitsNewAgents === true || pass.seen.mesos.refused?.has(slot) !== true;
-  return slotsOf(pass.record.size)
+  return slotsOf(pass.record)
     .filter((slot) => ready.every((seat) => seat.slot !== slot))
     .some((slot) => seatsOf(pass, slot).some(isOnItsWay) || mayFindSeat(slot));
 }

@@ -97,7 +97,7 @@ function markVolume(pass: Pass, membership: Membership | null, seat: DraftSeat, 
 }
 
 function isSlotWaiting(pass: Pass): boolean {
-  return slotsOf(pass.record.size).some((slot) => seatsOf(pass, slot).every(({ lost }) => lost !== null));
+  return slotsOf(pass.record).some((slot) => seatsOf(pass, slot).every(({ lost }) => lost !== null));
 }
 
 /** If a recovery has no other source, turns the data of a removed member into old data, which can be a source. */

@@ -42,7 +42,7 @@ import { releaseLeavingSeats } from './release.ts';
 export function keepMembersRunning(pass: Pass, membership: Membership | null): void {
   // While adopting a cluster, request no new seats. A slot that looks empty may have a seat that is not known yet.
   const isKnown = pass.record.epoch.phase !== 'adopting';
-  for (const slot of isKnown ? slotsOf(pass.record.size) : []) requestSeat(pass, slot);
+  for (const slot of isKnown ? slotsOf(pass.record) : []) requestSeat(pass, slot);
   for (const seat of pass.record.seats) {
     if (followDisk(pass, seat)) {
       wantTask(pass, seat, 'the disk is needed for a recovery, and its host has another address', {

@@ -44,7 +44,7 @@ export function isBehind(seat: Seat, target: Target, scope: RolloutScope): boole
 }
 
 export function seatsToUpdate(record: ClusterRecord, target: Target, scope: RolloutScope): readonly Seat[] {
-  const slots = slotsOf(record.size);
+  const slots = slotsOf(record);
   return record.seats.filter(
     (seat) => slots.includes(seat.slot) && seat.lost === null && isBehind(seat, target, scope),
   );
