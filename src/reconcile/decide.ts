@@ -1,5 +1,6 @@
 import { sentences } from '../base/message.ts';
 import { type ClusterRecord, isUninstalling } from '../protocol/record/cluster-record.ts';
+import { adoptSlots } from './cluster/adopted-slots.ts';
 import { adopt } from './cluster/adopting.ts';
 import { continueDisruption } from './cluster/disruption.ts';
 import { form, refuseDefectiveEtcd } from './cluster/formation.ts';
@@ -90,6 +91,8 @@ function takeStock(pass: Pass): void {
   correctOlderCopy(pass);
   // The TLS setup decides a seat's URLs, by which its member is found.
   tendTls(pass);
+  // Once the voters are recorded, an adopted cluster has its slots for good.
+  adoptSlots(pass, membershipOf(pass));
   // The next two read what the evidence changes: the timers, and which seats are abandoned.
   excuseExpired(pass);
   recordVoters(pass, membershipOf(pass));

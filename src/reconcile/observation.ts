@@ -51,6 +51,8 @@ export interface Spec {
   readonly etcd: EtcdOptions;
   /** The resources for each member. */
   readonly resources: Seat['resources'];
+  /** Applies the placement rules to the members that a scale-down might keep. Default: there are no rules. */
+  readonly judgePlacement?: PlacementJudge;
   readonly updateStrategy: UpdateStrategy;
   /** How long to wait for an updated member to become healthy again. Default 10 min. */
   readonly updateStepTimeoutMs: number;
@@ -64,6 +66,14 @@ export interface Spec {
   /** Default: off, with a lifetime of a year. */
   readonly tls?: TlsSpec;
 }
+
+/** A pure function. Both numbers are only good for comparing two sets of the same size, and less is better. */
+export type PlacementJudge = (members: readonly Seat[]) => {
+  /** How often a constraint is broken. */
+  readonly broken: number;
+  /** How many pairs of members share a group over which they should be spread. */
+  readonly uneven: number;
+};
 
 export interface TlsSpec {
   /** Whether `--tls` is `required`. */

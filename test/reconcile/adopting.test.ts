@@ -73,6 +73,78 @@ function did(world: SmallWorld, what: string): readonly string[] {
   return world.story.filter((line) => line.startsWith(what));
 }
 
+describe('the slots of an adopted cluster', () => {
+  const GAP = ['etcd-2', 'etcd-3', 'etcd-4'];
+
+  /** Five members have become the three with the highest numbers. Returns a seat that they had to leave behind. */
+  function withGap(): { readonly world: SmallWorld; readonly former: Seat } {
+    const world = wholeWorld(5);
+    const former = world.seat('etcd-0');
+    world.loseAgent('etcd-0');
+    world.loseAgent('etcd-1');
+    world.spec = { ...world.spec, size: 3 };
+    world.until(() => world.record.size === 3 && world.isWhole(), 200);
+    return { world, former };
+  }
+
+  function forgetSlots(world: SmallWorld, option: number | null): void {
+    forget(world);
+    const { slots: _, ...record } = world.record;
+    world.record = { ...record, size: option ?? 3, sizeOption: null, scaling: null };
+    world.spec = { ...world.spec, size: option };
+  }
+
+  it.each([3, null])('cover all members if --cluster-size is %s', (option) => {
+    const world = wholeWorld(5);
+    forgetSlots(world, option);
+    world.until(() => world.isWhole());
+
+    expect(world.record).toMatchObject({ size: 5, sizeOption: 3 });
+    expect(did(world, 'member-remove')).toEqual([]);
+  });
+
+  it('keep their gap', () => {
+    const { world } = withGap();
+    forgetSlots(world, 3);
+    world.until(() => world.isWhole());
+
+    expect(world.record).toMatchObject({ size: 3, sizeOption: null, slots: GAP });
+    expect([...did(world, 'member-remove'), ...did(world, 'place')]).toEqual([]);
+  });
+
+  it('include a listed member that was not found', () => {
+    const { world } = withGap();
+    forgetSlots(world, 3);
+    world.record = { ...world.record, seats: world.record.seats.filter(({ slot }) => slot !== 'etcd-4') };
+    world.until(() => world.record.epoch.voters !== undefined, 60, 500);
+    expect(world.record).toMatchObject({ size: 3, slots: GAP });
+
+    world.until(() => world.isWhole(), 200, 1_000);
+    expect(world.listed.map(({ name }) => name).sort()).toEqual(GAP);
+  });
+
+  it('grow to the member list if only a majority was found', () => {
+    const world = wholeWorld(5);
+    forgetSlots(world, 3);
+    world.record = { ...world.record, seats: world.record.seats.slice(0, 3) };
+    world.until(() => world.record.epoch.voters !== undefined, 60, 500);
+
+    expect(world.record).toMatchObject({ size: 5, sizeOption: 3 });
+    expect(did(world, 'member-remove')).toEqual([]);
+  });
+
+  it('leave out the volume of a member that a scale-down has removed', () => {
+    const { world, former } = withGap();
+    world.agentsGone.clear();
+    world.record = { ...world.record, leaving: [{ seat: former, reason: 'surplus', sinceMs: 0 }] };
+    forgetSlots(world, 3);
+    world.until(() => world.record.epoch.voters !== undefined && world.isWhole(), 200, 500);
+
+    expect(world.record).toMatchObject({ size: 3, sizeOption: null, slots: GAP });
+    expect(did(world, 'member-add')).toEqual([]);
+  });
+});
+
 describe('seats whose record was lost', () => {
   it('matching volumes are adopted without reserving or preparing a seat', () => {
     const world = wholeWorld();

@@ -72,17 +72,6 @@ describe('a command to change the cluster size', () => {
     });
   });
 
-  it('a size that would leave no quorum is rejected', () => {
-    const world = wholeWorld(5);
-    silence(world, 'etcd-0');
-    silence(world, 'etcd-2');
-    world.step();
-    expect(scaled(world, 3)).toMatchObject({
-      outcome: 'refused',
-      message: expect.stringContaining('with 1 of 3 members healthy; a quorum needs 2'),
-    });
-  });
-
   it('is recorded once, with the operator’s name', () => {
     const world = wholeWorld();
     expect(scaled(world, 5).outcome).toBe('done');
@@ -292,7 +281,7 @@ describe('shrinking', () => {
     expect(world.story.filter((line) => line.startsWith('place'))).toEqual([]);
   });
 
-  it('waits while one of the remaining members is unresponsive', () => {
+  it('waits while one of the remaining members is briefly unresponsive', () => {
     const world = wholeWorld(5);
     silence(world, 'etcd-1');
     world.step();
@@ -301,46 +290,6 @@ describe('shrinking', () => {
     expect(removals(world)).toEqual([]);
     expect(blocks(world)).toContain('decommission-waits');
     world.member('etcd-1').up = true;
-    world.until(() => world.isWhole(), 200);
-  });
-
-  it('replaces a lost member before it removes a healthy surplus member', () => {
-    const world = wholeWorld(5);
-    const [lost, fourth] = [idOf(world, 'etcd-1'), idOf(world, 'etcd-4')];
-    world.loseAgent('etcd-1');
-    world.step();
-    scaled(world, 3);
-    world.until(() => world.isWhole(), 200);
-    expect(removals(world).map((line) => line.split(' ').at(-1))).toEqual([lost, fourth, expect.any(String)]);
-  });
-
-  it('removes surplus members even if no agent has room to replace a lost member', () => {
-    const world = wholeWorld(5);
-    world.offersFit = false;
-    world.loseAgent('etcd-1');
-    world.step();
-    scaled(world, 3);
-    world.until(() => world.voters().length === 4);
-    for (let step = 0; step < 20; step += 1) world.step();
-    // Three of the four voters are healthy. The surplus voter is kept for now to cover for the lost member.
-    expect(world.voters()).toHaveLength(4);
-    expect(blocks(world)).toEqual(expect.arrayContaining(['decommission-waits', 'waits-for-offers']));
-    world.until(() => world.voters().length === 3, 60, 5_000);
-    world.offersFit = true;
-    world.until(() => world.isWhole(), 200);
-    expect(world.voters()).toHaveLength(3);
-  });
-
-  it('removes no member if the quorum would be lost', () => {
-    const world = wholeWorld(5);
-    scaled(world, 3);
-    world.offersFit = false;
-    world.loseAgent('etcd-0');
-    world.loseAgent('etcd-1');
-    for (let step = 0; step < 40; step += 1) world.step();
-    expect(world.voters()).toHaveLength(5);
-    expect(blocks(world)).toContain('decommission-waits');
-    world.offersFit = true;
     world.until(() => world.isWhole(), 200);
   });
 

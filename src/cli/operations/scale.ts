@@ -10,9 +10,10 @@ export function register(command: Command): void {
     .addHelpText(
       'after',
       `
-Members are added or removed one at a time. The member with the highest number
-is removed first, and its data is destroyed. To cancel a change, scale back to
-the previous number.`,
+Members are added or removed one at a time. Members that are down are removed
+first, then those whose removal leaves the best placement. Their data is
+destroyed. The others keep their names. To cancel a change, scale back to the
+previous number.`,
     )
     .action(async (size: number, flags: OperationFlags) => {
       await operate(flags, {

@@ -1,5 +1,5 @@
 import { joinMessages, type Message, option, sentences } from '../../base/message.ts';
-import { CLUSTER_SIZES, DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
+import { DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
 import {
   type ClusterRecord,
   idleRecordFields,
@@ -7,7 +7,6 @@ import {
 } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { adoptingEpoch } from '../../reconcile/cluster/adopting.ts';
-import { slotIndexOf } from '../../reconcile/pass.ts';
 import type { SchedulerConfig } from '../config.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 import { type Findings, isVacated, isVisible, recordedSeat, type SeatOptions } from './found-seats.ts';
@@ -51,21 +50,11 @@ export function adoptingRecord(config: SchedulerConfig, findings: Findings, wall
     framework: { name: config.framework.name, id: frameworkIdOf(findings) },
     generation: 1,
     ...idleRecordFields(),
-    ...sizeOf(size ?? DEFAULT_CLUSTER_SIZE, seats),
+    size: size ?? DEFAULT_CLUSTER_SIZE,
     epoch: adoptingEpoch(epochs, wallMs),
     seats: [...seats],
     leaving: [],
   };
-}
-
-/**
- * Returns the configured cluster size, increased if necessary to cover all slots found in Mesos. Without the increase,
- * the scheduler would remove any members that an operator added by scaling up.
- */
-function sizeOf(option: number, seats: readonly Seat[]): Pick<ClusterRecord, 'size' | 'sizeOption'> {
-  const slots = Math.max(0, ...seats.map(({ slot }) => slotIndexOf(slot) + 1));
-  const size = CLUSTER_SIZES.find((possible) => possible >= Math.max(slots, option)) ?? option;
-  return { size, sizeOption: size === option ? null : option };
 }
 
 /**

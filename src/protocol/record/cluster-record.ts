@@ -129,9 +129,9 @@ export const recordSchema = z.strictObject({
    * cluster/
    */
   generation: z.number().int().min(1),
-  /** The target number of members. It shrinks only if the members that stay are a quorum. Owner: cluster/scaling.ts */
+  /** The target number of members. Owner: cluster/scaling.ts */
   size: z.number().int().min(1).max(7),
-  /** The names of those members, in order. Absent if their numbers have no gap. Owner: cluster/ */
+  /** The names of those members, in order. Absent if their numbers have no gap. Owner: cluster/scaling.ts */
   slots: slotsSchema.optional(),
   /**
    * The value that `--cluster-size` had when an operator last scaled the cluster manually. The scheduler ignores the
@@ -151,8 +151,6 @@ export const recordSchema = z.strictObject({
        * The time spent waiting for a membership order to take effect. Used only for orders that are unsafe to resend.
        */
       waitedMs: z.number().min(0),
-      /** How long a scale-down has been blocked because no agent is available for a lost member's replacement. */
-      standInMs: z.number().min(0),
     })
     .nullable(),
   /** No member starts in an epoch or attempt that is not stored here (invariant S5). Owner: cluster/ */

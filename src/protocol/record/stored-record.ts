@@ -152,12 +152,20 @@ function from9(old: Fields): Fields {
 }
 
 /** Upgrades a record from schema 10 to schema 11. Its uninstall has no proof that the last writes are archived. */
-function from10(old: Fields): Fields {
+function from10(stored: Fields): Fields {
+  const old = withoutStandIn(stored);
   const { uninstall, seats } = old;
   if (!isObject(uninstall) || uninstall['confirmed'] !== true) return { ...old, schemaVersion: 11 };
 
   const state = Array.isArray(seats) && seats.length === 0 ? 'stopped' : 'open';
   return { ...old, schemaVersion: 11, uninstall: { ...uninstall, lastWrites: { state, revision: null } } };
+}
+
+/** Up to schema 10, a resize has a timer for a lost member's replacement. */
+function withoutStandIn(old: Fields): Fields {
+  if (!isObject(old['scaling'])) return old;
+  const { standInMs: _, ...scaling } = old['scaling'];
+  return { ...old, scaling };
 }
 
 function needsSchema11(record: ClusterRecord): boolean {
@@ -168,7 +176,8 @@ function needsSchema11(record: ClusterRecord): boolean {
 }
 
 function inSchema10OrOlder(record: ClusterRecord): Fields {
-  return needsSchema10(record) ? { ...record, schemaVersion: 10 } : inSchema9OrOlder(record);
+  const stored = needsSchema10(record) ? { ...record, schemaVersion: 10 } : inSchema9OrOlder(record);
+  return { ...stored, scaling: record.scaling && { ...record.scaling, standInMs: 0 } };
 }
 
 function needsSchema10(record: ClusterRecord): boolean {

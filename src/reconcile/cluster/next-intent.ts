@@ -7,7 +7,7 @@ import { block, type Draft, type DraftSeat, isSurplus, type Pass, seatsOf, slots
 import { isReplacementPaused } from '../paused-plans.ts';
 import { isPrepared } from './formation.ts';
 import { removalOfSurplusVoter, surplusVoters } from './scaling.ts';
-import { mayHaveForgottenVoters } from './voters.ts';
+import { seatlessMembersOf } from './voters.ts';
 
 type Change = Pick<Draft<Intent>, 'slot' | 'reason' | 'remove' | 'add'>;
 
@@ -194,13 +194,7 @@ export function deadVoters(pass: Pass, membership: Membership): LostVoter[] {
 
 /** Returns the voters whose seats were never found after an adoption, or were released by a cancelled recovery. */
 export function membersWithoutSeat(pass: Pass, membership: Membership): EtcdMember[] {
-  if (!mayHaveForgottenVoters(pass.record)) return [];
-  const slots = slotsOf(pass.record);
-  return membership.members.filter(
-    (member) =>
-      !member.isLearner &&
-      slots.includes(member.name) &&
-      !membership.set.healthy.has(member.id) &&
-      seatOfMember(pass, membership, member.id) === undefined,
+  return seatlessMembersOf(pass, membership).filter(
+    ({ id, name }) => !isSurplus(pass, name) && !membership.set.healthy.has(id),
   );
 }

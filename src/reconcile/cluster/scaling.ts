@@ -13,20 +13,23 @@ import {
   type Draft,
   type DraftSeat,
   isSurplus,
+  nameOf,
   type Pass,
   seatById,
   seatsOf,
   slotIndexOf,
+  slotsInUseOf,
   slotsOf,
 } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
-import { type Objection, objectionToRemoval, quorumOf } from '../quorum.ts';
+import { type Objection, objectionToRemoval } from '../quorum.ts';
 import { retire } from '../seats.ts';
-import { mayHaveForgottenVoters } from './voters.ts';
+import { chooseSlots, EVERY_SLOT, storedSlotsOf } from './slot-choice.ts';
+import { seatlessMembersOf } from './voters.ts';
 
 /*
  * Changes the cluster size. To scale up, `repair` adds a member to each empty slot. To scale down, the `decommission`
- * plan removes the surplus slots one at a time, highest first. If an operator requests the previous size again, any
+ * plan removes the surplus slots one at a time, the dead first. If an operator requests the previous size again, any
  * steps that have not started are cancelled.
  */
 
@@ -58,35 +61,39 @@ export function objectionToSize(pass: Pass, membership: Membership | null, size:
   if (epoch.phase !== 'formed') return 'the cluster has not formed yet';
   const objection = authenticationObstacle(pass);
   if (objection !== null) return objection;
-  if (membership === null) {
-    return 'the quorum cannot be confirmed because no member can complete a linearizable read';
-  }
-  return size < pass.record.size ? objectionToShrink(pass, membership, size) : null;
+  return membership === null
+    ? 'the quorum cannot be confirmed because no member can complete a linearizable read'
+    : null;
 }
 
-/** Checks that enough healthy members would remain after a scale-down to form a quorum (invariant S1). */
-function objectionToShrink(pass: Pass, { set, ...rest }: Membership, size: number): Objection {
-  const staying = slotsOf({ size }).filter((slot) =>
-    seatsOf(pass, slot).some((seat) => {
-      const member = memberOf(rest, seat);
-      return member !== undefined && set.voters.has(member.id) && set.healthy.has(member.id);
-    }),
-  );
-  const quorum = quorumOf(size);
-  if (staying.length >= quorum) return null;
-  const [first, last] = [slotsOf({ size })[0], slotsOf({ size }).at(-1)];
-  const remaining = first === last ? first : `${first} to ${last}`;
-  return `only ${remaining} would remain, with ${staying.length} of ${size} members healthy; a quorum needs ${quorum}`;
+/** Begins a resize. Without a member list, which only an adoption may lack, `adoptSlots` corrects the names. */
+export function resize(pass: Pass, membership: Membership | null, size: number, by: string): void {
+  const former = slotsInUseOf(pass.record);
+  const slots = storedSlotsOf(former);
+  pass.record.scaling = {
+    from: former.length,
+    ...(slots && { slots }),
+    by,
+    atMs: pass.seen.wallMs,
+    waitedMs: 0,
+  };
+  setSlots(pass, membership === null ? slotsOf({ size }) : chooseSlots(pass, membership, size));
 }
 
-export function scalingFrom(record: ClusterRecord, by: string, atMs: number): ClusterRecord['scaling'] {
-  return { from: Math.max(record.size, record.scaling?.from ?? 1), by, atMs, waitedMs: 0, standInMs: 0 };
+export function setSlots({ record }: Pass, slots: readonly string[]): void {
+  const stored = storedSlotsOf(slots);
+  record.size = slots.length;
+  if (stored === undefined) delete record.slots;
+  else record.slots = stored;
 }
 
 /** Applies `--cluster-size`. Surplus seats that have no voter are abandoned immediately. */
 export function applySize(pass: Pass, membership: Membership | null): void {
   applySizeOption(pass, membership);
   if (membership === null) return;
+  // A member that dies during a scale-down leaves in place of a healthy one.
+  if (surplusVoters(pass, membership).length > 0)
+    setSlots(pass, chooseSlots(pass, membership, pass.record.size));
   reviewRemoval(pass, membership);
   giveUpJoiners(pass, membership);
   closeScaling(pass, membership);
@@ -99,7 +106,7 @@ export function optionOf({ size, sizeOption }: ClusterRecord, spec: Spec): numbe
 
 /** Applies `--cluster-size` only if its value has changed. A scheduler restart must not undo a `scale` command. */
 function applySizeOption(pass: Pass, membership: Membership | null): void {
-  const { record, spec, seen } = pass;
+  const { record, spec } = pass;
   const option = optionOf(record, spec);
   if (option === (record.sizeOption ?? record.size)) return;
   // Skip the safety check during adoption. In that phase, the cluster size only specifies how many members to look for.
@@ -110,8 +117,7 @@ function applySizeOption(pass: Pass, membership: Membership | null): void {
     block(pass, 'size-waits', null, message);
     return;
   }
-  if (option !== record.size) record.scaling = scalingFrom(record, 'the option --cluster-size', seen.wallMs);
-  record.size = option;
+  if (option !== record.size) resize(pass, membership, option, 'the option --cluster-size');
   record.sizeOption = null;
 }
 
@@ -129,17 +135,14 @@ export function surplusVoters(pass: Pass, membership: Membership): SurplusVoter[
     const member = memberOf(membership, seat);
     return member !== undefined && voters.has(member.id) ? [{ member, slot: seat.slot, seat }] : [];
   });
-  const withoutSeat = (mayHaveForgottenVoters(pass.record) ? membership.members : [])
-    .filter(
-      ({ id, name }) => voters.has(id) && SLOT.test(name) && placed.every((one) => one.member.id !== id),
-    )
+  const withoutSeat = seatlessMembersOf(pass, membership)
+    .filter(({ name }) => EVERY_SLOT.includes(name))
     .map((member) => ({ member, slot: member.name, seat: null }));
   const serves = ({ member }: SurplusVoter): number => (healthy.has(member.id) ? 1 : 0);
   return [...placed, ...withoutSeat]
     .filter(({ slot }) => isSurplus(pass, slot))
     .sort((one, other) => serves(one) - serves(other) || slotIndexOf(other.slot) - slotIndexOf(one.slot));
 }
-const SLOT = /^etcd-\d$/;
 
 type Removal = Pick<Draft<Intent>, 'slot' | 'reason' | 'remove' | 'add'>;
 
@@ -174,11 +177,7 @@ function reasonOf(pass: Pass, slot: string): string {
   return `${slot} is not needed in a cluster of size ${pass.record.size}`;
 }
 
-/**
- * Returns why a scale-down cannot remove this voter yet. Normally, no healthy voter is removed while another voter is
- * down. However, the failed voter's replacement may need the healthy voter's agent. The removal therefore proceeds if
- * the replacement has found no agent within {@link STAND_IN_MS_MAX}.
- */
+/** Returns why a scale-down cannot remove this voter yet. No healthy voter is removed while another one is down. */
 function objectionToDecommission(pass: Pass, membership: Membership, voter: SurplusVoter): Objection {
   const { record } = pass;
   const { set } = membership;
@@ -188,30 +187,10 @@ function objectionToDecommission(pass: Pass, membership: Membership, voter: Surp
   if (objection !== null || !set.healthy.has(member.id)) return objection;
   if (record.disruption !== null)
     return `the ${record.disruption.kind} of ${record.disruption.slot} is still in progress`;
-  const unhealthy = unhealthyVotersOf(pass, membership);
-  const [awaited] = unhealthy.filter((one) => !one.hasNoSeat);
-  if (awaited !== undefined) return `${awaited.what} is not healthy`;
-  const standInMs = record.scaling?.standInMs ?? 0;
-  if (set.voters.size - unhealthy.length > record.size || standInMs >= STAND_IN_MS_MAX) return null;
-  return 'another member is still waiting for an agent';
-}
-
-/** How long a scale-down waits for a failed voter to get a new seat. After that, it removes a healthy voter anyway. */
-const STAND_IN_MS_MAX = 60_000;
-
-/** Returns the unhealthy voters. `hasNoSeat` is true if the voter's seat is lost and has no replacement yet. */
-function unhealthyVotersOf(
-  pass: Pass,
-  membership: Membership,
-): { readonly what: string; readonly hasNoSeat: boolean }[] {
-  const { voters, healthy } = membership.set;
-  return [...voters].flatMap((id) => {
-    if (healthy.has(id)) return [];
-    const seat = seatOfMember(pass, membership, id);
-    if (seat === undefined) return [{ what: `member ${id}`, hasNoSeat: false }];
-    const hasNoSeat = seatsOf(pass, seat.slot).every(({ lost }) => lost !== null);
-    return [{ what: `${seat.slot} on ${seat.hostname}`, hasNoSeat }];
-  });
+  const awaited = [...set.voters].find((id) => !set.healthy.has(id));
+  if (awaited === undefined) return null;
+  const seat = seatOfMember(pass, membership, awaited);
+  return `${seat === undefined ? `member ${awaited}` : nameOf(seat)} is not healthy`;
 }
 
 /** Returns the voter that a scale-down is currently removing, if that voter is still in the member list. */
@@ -239,10 +218,6 @@ function reviewRemoval(pass: Pass, membership: Membership): void {
     if (isWanted || objectionToDecommission(pass, membership, open) !== null) dropRemoval(pass, open);
   }
   if (scaling === null) return;
-  const isStandIn = slotsOf(pass.record).some((slot) =>
-    seatsOf(pass, slot).every(({ lost }) => lost !== null),
-  );
-  scaling.standInMs = isStandIn ? scaling.standInMs + pass.seen.elapsedMs : 0;
   const isStuck = open !== undefined && objectionToRemoval(membership.set, open.member.id) !== null;
   const waits = isOrdered && (isStuck || isUnwantedAdditionPending(pass, membership, intent));
   scaling.waitedMs = waits ? scaling.waitedMs + pass.seen.elapsedMs : 0;

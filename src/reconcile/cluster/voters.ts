@@ -3,7 +3,7 @@ import { etcdId } from '../../protocol/identifiers.ts';
 import type { EtcdMember } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { SEATLESS_MAX, type SeatlessVoter } from '../../protocol/record/recovery.ts';
-import { type Membership, memberOf, witnessesOf } from '../members/membership.ts';
+import { type Membership, memberOf, seatOfMember, witnessesOf } from '../members/membership.ts';
 import { everySeatOf, isSurplus, type Pass, seatsOf, slotsInUseOf } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 
@@ -84,9 +84,17 @@ export function areVotersKnown({ record: { epoch } }: Pass): boolean {
 }
 
 /** Whether a voter may lack a seat because an adoption never found it, or because a cancelled recovery released it. */
-export function mayHaveForgottenVoters({ epoch, recoveries }: ClusterRecord): boolean {
+function mayHaveForgottenVoters({ epoch, recoveries }: ClusterRecord): boolean {
   return (
     epoch.source.kind === 'adopted' || recoveries.some(({ oldEpoch }) => oldEpoch?.number === epoch.number)
+  );
+}
+
+/** Returns the voters that may be ours although they have no seat. */
+export function seatlessMembersOf(pass: Pass, membership: Membership): readonly EtcdMember[] {
+  if (!mayHaveForgottenVoters(pass.record)) return [];
+  return membership.members.filter(
+    ({ id, isLearner }) => !isLearner && seatOfMember(pass, membership, id) === undefined,
   );
 }
 

@@ -1,6 +1,6 @@
 import { command, sentences } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import { objectionToSize, optionOf, scalingFrom } from '../cluster/scaling.ts';
+import { objectionToSize, optionOf, resize } from '../cluster/scaling.ts';
 import {
   type AppliedCommand,
   already,
@@ -34,7 +34,7 @@ function answerScaleCommand(
   membership: Membership | null,
   { size, by }: ScaleCommand,
 ): CommandAnswer {
-  const { record, spec, seen } = pass;
+  const { record, spec } = pass;
   const option = optionOf(record, spec);
   if (size === record.size) {
     const message = `the cluster size is already set to ${size}`;
@@ -55,8 +55,7 @@ function answerScaleCommand(
     ? '. Automatic defragmentation is off: to turn it on, set the option defragment-threshold to 50'
     : '';
   const message = `scaling the cluster from ${record.size} to ${size} members${note}`;
-  record.scaling = scalingFrom(record, by, seen.wallMs);
-  record.size = size;
+  resize(pass, membership, size, by);
   record.sizeOption = option === size ? null : option;
   return done(message);
 }

@@ -1,6 +1,7 @@
 import { userInfo } from 'node:os';
 import { formatZooKeeperUrl, parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import type { SchedulerConfig } from '../../framework/config.ts';
+import { placementJudgeOf } from '../../framework/placement/judge-placement.ts';
 import { placementRulesOf } from '../../framework/placement/placement-rules.ts';
 import { flattenFrameworkName } from '../../protocol/identifiers.ts';
 import { etcdOptionsOf } from '../../protocol/options/etcd-options.ts';
@@ -71,6 +72,7 @@ export function schedulerConfigOf(
       allowsDrills: options.allowDrills === 'true',
       moveFrom: options.moveFrom ?? undefined,
       hasPassword: options.etcdPasswordFile !== null,
+      judgePlacement: placementJudgeOf(placementRulesOf(options.placement)),
       updateStrategy: options.updateStrategy,
       updateStepTimeoutMs: options.updateStepTimeoutMs,
       tls: {

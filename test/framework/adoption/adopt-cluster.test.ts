@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { MembersError } from '../../../src/protocol/members-port.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { done } from '../fake-master.ts';
-import { CONFIG, seat } from '../fixtures.ts';
+import { seat } from '../fixtures.ts';
 import { agents, framework, identity, probe, reservationOf, seats, task, world } from './lost-record.ts';
 
 describe('a cluster whose record was lost', () => {
@@ -30,27 +30,6 @@ describe('a cluster whose record was lost', () => {
       false,
       seats.map(() => 'fence'),
     ]);
-  });
-
-  it('keeps its number of members if no size is given', async () => {
-    const { found, run, serve } = world();
-    const five = [
-      ...seats,
-      ...[3, 4].map((at) =>
-        seat({
-          id: `etcd-${at}-seat`,
-          slot: `etcd-${at}`,
-          task: `etcd-${at}__t`,
-          agentId: `S${at + 1}`,
-          hostname: `agent-${at + 1}`,
-          host: `10.0.0.${at + 1}`,
-        }),
-      ),
-    ];
-    found({ agents: { agents: agents(five) }, tasks: { tasks: five.map((one) => task(one)) } });
-    serve(five);
-    const { result } = await run({ spec: { ...CONFIG.spec, size: null } });
-    expect(result?.record.size).toBe(5);
   });
 
   it('is adopted with the ports and name task resources from its labels', async () => {

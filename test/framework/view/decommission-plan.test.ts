@@ -5,7 +5,7 @@ import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { record, seat } from '../fixtures.ts';
 
-const scaling = { from: 5, by: 'alice', atMs: 1, waitedMs: 0, standInMs: 0 };
+const scaling = { from: 5, by: 'alice', atMs: 1, waitedMs: 0 };
 const lost = { cause: 'surplus' as const, message: 'etcd-4 is beyond the size, 3' };
 const at = (index: number, changes: Partial<Seat> = {}) => {
   const data = { epoch: 1, attempt: 1, started: true, memberId: `${index}`, floor: null };
