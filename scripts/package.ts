@@ -1,30 +1,34 @@
 import { homedir } from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { describeError } from '../src/base/errors.ts';
+import { describeError, hintOf } from '../src/base/errors.ts';
 import { readSmallFile } from '../src/runtime/machine/text-file.ts';
 import { parseAddresses } from './package/addresses.ts';
 import { checkOptions, secretStoreNotes } from './package/check-options.ts';
-import { checkInputs, DEFAULT_SECRETS } from './package/kubernetes-inputs.ts';
-import { prepareKubernetes, readEtcdSetup } from './package/kubernetes-options.ts';
+import { assertUnpublished, checkInputs } from './package/kubernetes-inputs.ts';
+import { kubernetesOptionsOf, prepareKubernetes } from './package/kubernetes-options.ts';
 import { nextSteps, publish } from './package/next-steps.ts';
 import { parseOptionsFile } from './package/options-file.ts';
 import { writePackage } from './package/output.ts';
 import { openDcos } from './package/run-dcos.ts';
+import { openSite } from './package/site.ts';
 
 const USAGE = `Usage: npm run package -- --assets URL [--image NAME] [--output DIR] [--config DIR]
-                          [--kubernetes DIR [--secrets DIR]] [--publish]
+                          [--archive LOCATION] [--kubernetes DIR [--secrets DIR]] [--publish]
        npm run package -- --check FILE
 
-Builds the DC/OS package. See docs/dcos.md and docs/kubernetes.md.
+Builds the DC/OS packages, with the options of a configuration directory as their defaults.
+See docs/dcos.md and docs/kubernetes.md.
 
   --assets URL      the address at which you will publish the output directory
   --image NAME      the container image; default: <host and path of the URL>/etcd-mesos:<version>
   --output DIR      the output directory; default: .cache/package
-  --config DIR      etcd's directory from etcd-mesos init; Kubernetes is set up for that etcd
+  --config DIR      the configuration directory, which is created if it does not exist; default: ~/etcd
+  --archive LOCATION  where a new directory's cluster stores its backups: a directory that all agents have
+                    mounted, or s3://bucket/prefix; in a terminal, it is asked for
   --kubernetes DIR  prepare Kubernetes too, from the programs in this directory
   --secrets DIR     the keys of Kubernetes, which are created if it does not exist;
-                    default: kubernetes in --config, or else ~/${DEFAULT_SECRETS}
+                    default: kubernetes in --config
   --publish         also push the image, and add the repository and the secrets to the attached DC/OS cluster;
                     the output directory must be served at --assets
   --check FILE      build nothing, but check an options file for dcos package install`;
@@ -32,7 +36,8 @@ Builds the DC/OS package. See docs/dcos.md and docs/kubernetes.md.
 try {
   process.stdout.write(await run());
 } catch (error) {
-  process.stderr.write(`${error instanceof Error ? error.message : describeError(error)}\n`);
+  const lines = [error instanceof Error ? error.message : describeError(error), String(hintOf(error, ''))];
+  process.stderr.write(`${lines.join('\n').trimEnd()}\n`);
   process.exitCode = 1;
 }
 
@@ -45,6 +50,7 @@ async function run(): Promise<string> {
       image: text,
       output: text,
       config: text,
+      archive: text,
       kubernetes: text,
       secrets: text,
       publish: { type: 'boolean' },
@@ -74,16 +80,24 @@ async function run(): Promise<string> {
     throw new Error('--secrets needs --kubernetes');
   const addresses = parseAddresses(values.assets, values.image);
   const directory = userPath(values.output ?? path.join(import.meta.dirname, '../.cache/package'));
-  const etcd = values.config === undefined ? null : readEtcdSetup(userPath(values.config));
-  const usual = etcd ? path.join(etcd.directory, 'kubernetes') : path.join(homedir(), DEFAULT_SECRETS);
+  const config = userPath(values.config ?? path.join(homedir(), 'etcd'));
+  const secrets = userPath(values.secrets ?? path.join(config, 'kubernetes'));
+  assertUnpublished(config, directory, '--config');
   const inputs =
     values.kubernetes === undefined
       ? null
-      : await checkInputs(userPath(values.kubernetes), userPath(values.secrets ?? usual), directory);
+      : await checkInputs(userPath(values.kubernetes), secrets, directory);
+
   const dcos = values.publish === true ? openDcos(process.env) : null;
-  const kubernetes = inputs && { ...inputs, options: await prepareKubernetes(inputs.secrets, etcd, dcos) };
-  await writePackage(directory, addresses, kubernetes);
-  const built = { ...addresses, etcd, kubernetes };
+  const client = inputs === null ? 'other' : 'kubernetes';
+  const site = await openSite({ directory: config, archive: values.archive, client }, dcos);
+  const kubernetes = inputs && { ...inputs, options: await prepareKubernetes(secrets, site, dcos) };
+
+  await writePackage(directory, addresses, kubernetes, {
+    etcd: site.options,
+    ...kubernetesOptionsOf(secrets, site),
+  });
+  const built = { ...addresses, site, kubernetes };
   return dcos === null ? nextSteps(directory, built) : publish(built, dcos, process.env);
 }
 

@@ -105,7 +105,7 @@ function together(first: string, second: string): JsonSchema {
 }
 
 /** JSON Schema has no custom messages. Cosmos quotes the names of missing properties, so the reason poses as one. */
-function forbid(reason: string, condition: JsonSchema): JsonSchema {
+export function forbid(reason: string, condition: JsonSchema): JsonSchema {
   return { anyOf: [{ required: [reason] }, { not: condition }] };
 }
 
@@ -131,7 +131,7 @@ function isAnyChanged(keys: RegExp): JsonSchema {
   };
 }
 
-function has(key: string, value: JsonSchema): JsonSchema {
+export function has(key: string, value: JsonSchema): JsonSchema {
   const [section, name] = splitKey(key);
   return { properties: { [section]: { required: [name], properties: { [name]: value } } } };
 }

@@ -14,8 +14,6 @@ export interface KubernetesInputs {
   readonly secrets: string;
 }
 
-/** `dcos kubectl` looks here too. It is relative to the user's home directory. */
-export const DEFAULT_SECRETS = '.kube/etcd-mesos';
 export const WHERE_TO_GET_KUBERNETES =
   'They are in kubernetes/server/bin of the server binaries at https://kubernetes.io/releases/download/.';
 const VIP_NAME = 'api.kubernetes.marathon.l4lb.thisdcos.directory';
@@ -37,12 +35,15 @@ export async function checkInputs(
     const file = path.join(programs, name);
     if (!(await isForLinuxX64(file))) throw new Error(`${file} is not a program for Linux on x86-64`);
   }
-  if (`${withoutLinks(secrets)}/`.startsWith(path.join(withoutLinks(output), '/'))) {
-    throw new Error(
-      `the secrets in ${secrets} would be published with ${output}; set --secrets to another directory`,
-    );
-  }
+  assertUnpublished(secrets, output, '--secrets');
   return { programs, extras: [...optional, PAUSE_IMAGE].filter(has), secrets };
+}
+
+export function assertUnpublished(secrets: string, output: string, option: string): void {
+  if (!`${withoutLinks(secrets)}/`.startsWith(path.join(withoutLinks(output), '/'))) return;
+  throw new Error(
+    `the secrets in ${secrets} would be published with ${output}; set ${option} to another directory`,
+  );
 }
 
 async function isForLinuxX64(file: string): Promise<boolean> {

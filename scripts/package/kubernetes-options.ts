@@ -1,78 +1,51 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import * as z from 'zod';
-import { DCOS_FILE } from '../../src/install/setup/dcos.ts';
+import { settingsOf } from '../../src/install/start/changes.ts';
 import { type JsonObject, merge } from '../../src/runtime/dcos/package-template.ts';
 import { renderKubernetes, renderKubernetesNode } from './kubernetes-app.ts';
 import { makeSecrets } from './kubernetes-inputs.ts';
 import { parseOptionsFile } from './options-file.ts';
-import { type Dcos, hasSecretStore } from './run-dcos.ts';
+import type { Dcos } from './run-dcos.ts';
+import { installedApp, type Site } from './site.ts';
 
 /* The options with which the two packages of Kubernetes find etcd and their secrets. */
 
-type PackageName = 'kubernetes' | 'kubernetes-node';
+const PACKAGE_NAMES = ['kubernetes', 'kubernetes-node'] as const;
+type PackageName = (typeof PACKAGE_NAMES)[number];
 export type PackageOptions = Readonly<Record<PackageName, JsonObject>>;
-
-/** What Kubernetes must know of a directory from `etcd-mesos init`. */
-export interface EtcdSetup {
-  readonly directory: string;
-  readonly name: string;
-  readonly master: string | undefined;
-  readonly usesStore: boolean;
-}
-
-const etcdSchema = z.object({
-  service: z.object({ name: z.string().default('etcd') }).prefault({}),
-  mesos: z.object({ master: z.string().optional() }).prefault({}),
-  scheduler: z.object({ secrets_directory: z.string().default('') }).prefault({}),
-});
 
 const read = (file: string): unknown => parseOptionsFile(readFileSync(file), file);
 
-export function readEtcdSetup(directory: string): EtcdSetup {
-  const file = path.join(directory, DCOS_FILE);
-  const { data } = etcdSchema.safeParse(existsSync(file) ? read(file) : null);
-  if (data === undefined)
-    throw new Error(`${file} does not hold etcd’s options. First run etcd-mesos init --run-with dcos.`);
-  const { service, mesos, scheduler } = data;
-  return {
-    directory,
-    name: service.name,
-    master: mesos.master,
-    usesStore: scheduler.secrets_directory === '',
-  };
-}
-
-/** Kubernetes keeps its secrets in the same way as etcd. Without `--config`, the attached cluster decides. */
+/** Creates or completes the secrets and the options files, and returns the options. */
 export async function prepareKubernetes(
   secrets: string,
-  etcd: EtcdSetup | null,
+  site: Site,
   dcos: Dcos | null,
-): Promise<PackageOptions | null> {
-  const hasStore = dcos === null || hasSecretStore(dcos);
-  const usesStore = etcd?.usesStore ?? hasStore;
-  if (usesStore && !hasStore)
-    throw new Error(
-      'the cluster has no secret store; make the directory with etcd-mesos init --run-with dcos',
-    );
-  if (dcos !== null && usesStore) refuseSecondSecrets(secrets, dcos);
+): Promise<PackageOptions> {
+  if (dcos !== null) refuseSecondSecrets(secrets, site, dcos);
+
   const areNew = !existsSync(secrets);
   await makeSecrets(secrets);
-  if (etcd !== null) shareProxyToken(etcd, secrets, areNew);
-  return completeOptions(secrets, etcd, usesStore);
+  shareProxyToken(site.setup.directory, secrets, areNew);
+
+  const options = kubernetesOptionsOf(secrets, site);
+  for (const name of PACKAGE_NAMES)
+    writeFileSync(optionsFileOf(secrets, name), `${JSON.stringify(options[name], null, 2)}\n`);
+  return options;
 }
 
 /** New secrets would not match those that the cluster already has. */
-function refuseSecondSecrets(secrets: string, dcos: Dcos): void {
+function refuseSecondSecrets(secrets: string, { usesStore }: Site, dcos: Dcos): void {
   // This is asked in any case, so that a CLI without `security` is noticed before anything is built.
-  if (dcos.ask('security', 'secrets', 'get', 'kubernetes/ca-crt') === null || existsSync(secrets)) return;
+  const areStored = usesStore && dcos.ask('security', 'secrets', 'get', 'kubernetes/ca-crt') !== null;
+  if (existsSync(secrets) || (!areStored && installedApp(dcos, 'kubernetes') === undefined)) return;
   throw new Error(
     `the cluster already has secrets for Kubernetes, but ${secrets} does not exist; set --secrets to their directory`,
   );
 }
 
 /** New secrets get the token that etcd has for its proxies. Older ones keep theirs, so etcd must know it. */
-function shareProxyToken({ directory }: EtcdSetup, secrets: string, areNew: boolean): void {
+function shareProxyToken(directory: string, secrets: string, areNew: boolean): void {
   const [own, roles] = [path.join(secrets, 'etcd.token'), path.join(directory, 'roles')];
   if (areNew) writeFileSync(own, readFileSync(path.join(directory, 'proxy/proxy.token')));
   if (readFileSync(roles, 'utf8').split(/\s+/).includes(readFileSync(own, 'utf8').trim())) return;
@@ -84,25 +57,21 @@ function shareProxyToken({ directory }: EtcdSetup, secrets: string, areNew: bool
 export const optionsFileOf = (secrets: string, name: PackageName): string =>
   path.join(secrets, `${name}.json`);
 
-/**
- * Writes the options files, and returns their contents. What a file already sets is kept. Returns `null` if the
- * packages' defaults fit.
- */
-function completeOptions(secrets: string, etcd: EtcdSetup | null, usesStore: boolean): PackageOptions | null {
-  if (etcd === null && usesStore) return null;
+/** Kubernetes keeps its secrets in the same way as etcd. What an options file already sets is kept. */
+export function kubernetesOptionsOf(secrets: string, { setup, options, usesStore }: Site): PackageOptions {
   const complete = (name: PackageName, section: string, wanted: object): JsonObject => {
     const file = optionsFileOf(secrets, name);
-    const place = { [section]: usesStore ? {} : { 'secrets-directory': `/etc/etcd-mesos-${name}` } };
-    const options = merge(merge(wanted, place), existsSync(file) ? Object(read(file)) : {});
-    writeFileSync(file, `${JSON.stringify(options, null, 2)}\n`);
-    return options;
+    const place = { [section]: { 'secrets-directory': usesStore ? '' : `/etc/etcd-mesos-${name}` } };
+    return merge(merge(wanted, place), existsSync(file) ? Object(read(file)) : {});
   };
-  const toEtcd = etcd && {
-    kubernetes: { 'etcd-mesos-framework-name': etcd.name, 'etcd-tls': true },
-    ...(etcd.master !== undefined && { mesos: { master: etcd.master } }),
+
+  const master = settingsOf(options)['mesos.master'];
+  const toEtcd = {
+    kubernetes: { 'etcd-mesos-framework-name': setup.options.frameworkName, 'etcd-tls': true },
+    ...(master !== undefined && { mesos: { master } }),
   };
   return {
-    kubernetes: complete('kubernetes', 'kubernetes', toEtcd ?? {}),
+    kubernetes: complete('kubernetes', 'kubernetes', toEtcd),
     'kubernetes-node': complete('kubernetes-node', 'node', {}),
   };
 }
@@ -119,13 +88,13 @@ export interface AppSecrets {
   readonly files: readonly { readonly file: string; readonly path: string }[];
 }
 
-export function secretsOfApps(directory: string, options: PackageOptions | null): readonly AppSecrets[] {
+export function secretsOfApps(directory: string, options: PackageOptions): readonly AppSecrets[] {
   const apps = [
     ['kubernetes', 'kubernetes', renderKubernetes, directory, { 'etcd-tls': true }],
     ['kubernetes-node', 'node', renderKubernetesNode, path.join(directory, 'node'), {}],
   ] as const;
   return apps.map(([name, section, render, folder, always]) => {
-    const given = options?.[name] ?? {};
+    const given = options[name];
     const onAgents = (given[section] as Record<string, string> | undefined)?.['secrets-directory'] || null;
     // Only an app that reads the store lists its files.
     const app = render(merge(given, { [section]: { ...always, 'secrets-directory': '' } }));

@@ -1,21 +1,18 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { homedir } from 'node:os';
 import path from 'node:path';
 import { HOUR_MS } from '../../src/base/duration.ts';
 import { quote } from '../../src/base/shell-quote.ts';
 import { agentCopyLines } from '../../src/install/setup/agent-copy.ts';
+import { copyLinesOf } from '../../src/install/setup/marathon.ts';
+import { settingsOf } from '../../src/install/start/changes.ts';
 import type { Addresses } from './addresses.ts';
 import { RUNTIME_PROGRAMS, TUNNEL_PROGRAMS } from './kubernetes-files.ts';
-import { DEFAULT_SECRETS, type KubernetesInputs } from './kubernetes-inputs.ts';
-import {
-  type AppSecrets,
-  type EtcdSetup,
-  optionsFileOf,
-  type PackageOptions,
-  secretsOfApps,
-} from './kubernetes-options.ts';
+import type { KubernetesInputs } from './kubernetes-inputs.ts';
+import { type AppSecrets, optionsFileOf, type PackageOptions, secretsOfApps } from './kubernetes-options.ts';
 import { type Dcos, lineOf } from './run-dcos.ts';
+import type { Site } from './site.ts';
+import { privateKeysOf } from './site-defaults.ts';
 import { REPOSITORY } from './universe-files.ts';
 
 /* The steps between the build and `dcos package install`. They are printed, or run with --publish. */
@@ -25,8 +22,8 @@ const REPOSITORY_TYPE = 'application/vnd.dcos.universe.repo+json;charset=utf-8;v
 
 /** What was built, and for which cluster. */
 export interface Built extends Addresses {
-  readonly etcd?: EtcdSetup | null;
-  readonly kubernetes?: (KubernetesInputs & { readonly options: PackageOptions | null }) | null;
+  readonly site: Site;
+  readonly kubernetes?: (KubernetesInputs & { readonly options: PackageOptions }) | null;
 }
 
 /** A command of `dcos`. */
@@ -90,19 +87,21 @@ function pushOf(image: string): string | null {
   return image.includes('@') ? null : command;
 }
 
-function clusterSteps({ url, kubernetes }: Built): readonly Step[] {
+function clusterSteps({ url, site, kubernetes }: Built): readonly Step[] {
   const address = `${url}/${REPOSITORY}`;
   const repository: Step = {
     words: ['package', 'repo', 'add', '--index=0', 'etcd-mesos', address],
     isDone: (dcos) => dcos.run('package', 'repo', 'list').split('\n').includes(`etcd-mesos: ${address}`),
   };
-  if (!kubernetes) return [repository];
+  const directory: Step = { words: ['config', 'set', 'etcd.config', site.setup.directory] };
+  if (!kubernetes) return [repository, directory];
   const { secrets, options } = kubernetes;
   const setting = { words: ['config', 'set', 'kubectl.kubeconfig', path.join(secrets, 'admin.yaml')] };
   const stored = secretsOfApps(secrets, options).filter(({ onAgents }) => onAgents === null);
   return [
     repository,
-    ...(secrets === path.join(homedir(), DEFAULT_SECRETS) ? [] : [setting]),
+    directory,
+    setting,
     ...stored.flatMap(({ folder, files }) =>
       files.map((one) => storeStep(path.join(folder, one.file), one.path)),
     ),
@@ -126,39 +125,44 @@ function storeStep(file: string, name: string): Step {
   return { words: ['security', 'secrets', 'create', '--file', file, name], isDone };
 }
 
-function installSteps({ etcd, kubernetes }: Built): string {
-  const first = etcd
-    ? `Install.\n     etcd-mesos start --config ${quote(etcd.directory)}`
-    : `Install. On macOS and Windows, add --app, because the subcommands exist only for Linux.
-     dcos package install etcd`;
+function installSteps({ site, kubernetes }: Built): string {
+  const first = etcdStepOf(site);
   if (!kubernetes)
     return `${first}\n\nTo prepare Kubernetes too, add --kubernetes. See docs/kubernetes.md.\n`;
   const { secrets, options, extras, programs } = kubernetes;
   const apps = secretsOfApps(secrets, options);
-  const installs = apps.map(({ name }) =>
-    lineOf([
-      'package',
-      'install',
-      name,
-      ...(options ? ['--options', optionsFileOf(secrets, name), '--yes'] : []),
-    ]),
-  );
+  const isPublic = privateKeysOf(options.kubernetes).length === 0;
+  const flags = isPublic ? [] : [`--options=${optionsFileOf(secrets, 'kubernetes')}`];
   const lacking = RUNTIME_PROGRAMS.filter((name) => !extras.includes(name)).join(', ');
   const notes = [
-    !etcd &&
-      'If etcd requires TLS, as it should, add --config. See "Run Kubernetes on DC/OS" in docs/kubernetes.md.',
     !TUNNEL_PROGRAMS.every((name) => extras.includes(name)) &&
       `Webhooks and aggregated APIs will not work without Konnectivity. To add it, repeat this command after:
      ./scripts/build-kubernetes ${quote(programs)}`,
     `Keep a copy of ${secrets}. The backups of etcd do not include it.`,
-    !options && 'Open source DC/OS has no secret store. There, first follow "Secrets" in docs/kubernetes.md.',
     lacking && `The nodes' agents need these programs, unless you add them to --kubernetes: ${lacking}.`,
   ];
   return `${copyStepOf(apps, secrets)}${first}
-     ${installs.join('\n     ')}
+     ${lineOf(['package', 'install', ...flags, 'kubernetes'])}
      dcos kubectl get nodes
 
 ${notes.filter(Boolean).join('\n')}\n`;
+}
+
+function etcdStepOf({ setup, options, usesStore }: Site): string {
+  const copy = usesStore ? [] : copyLinesOf(setup, settingsOf(options)['scheduler.secrets_directory']);
+  const start = `etcd-mesos start --config ${quote(setup.directory)}`;
+  const withheld = privateKeysOf(options).join(', ');
+  if (withheld !== '')
+    return [...copy, `Install or upgrade. The package does not publish ${withheld}.`, `     ${start}`].join(
+      '\n',
+    );
+
+  return [
+    ...copy,
+    `To upgrade a service that is installed, run: ${start}`,
+    'Otherwise, install. On macOS and Windows, add --app, because the subcommands exist only for Linux.',
+    '     dcos package install etcd',
+  ].join('\n');
 }
 
 function copyStepOf(apps: readonly AppSecrets[], secrets: string): string {

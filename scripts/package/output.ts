@@ -11,6 +11,7 @@ import {
   NODE_SCRIPT,
 } from './kubernetes-files.ts';
 import type { KubernetesInputs } from './kubernetes-inputs.ts';
+import type { SiteOptions } from './site-defaults.ts';
 import { CLI_ZIP, ICONS, REPOSITORY, repositoryFile, universePackages } from './universe-files.ts';
 
 const ICON_DIRECTORY = path.resolve(import.meta.dirname, '../../package/icons');
@@ -20,6 +21,7 @@ export async function writePackage(
   directory: string,
   addresses: Addresses,
   kubernetes: KubernetesInputs | null,
+  site: SiteOptions,
 ): Promise<void> {
   await copyInto(path.join(directory, 'kubernetes'), [CONTROL_PLANE_SCRIPT]);
   await copyInto(
@@ -33,12 +35,12 @@ export async function writePackage(
     cliSha256: await sha256Of(zip),
     kubernetes: kubernetes === null ? undefined : await writeKubernetes(directory, kubernetes),
   };
-  for (const { name, revision, files } of universePackages(downloads)) {
+  for (const { name, revision, files } of universePackages(downloads, site)) {
     const folder = path.join(directory, `repo/packages/${name.charAt(0).toUpperCase()}/${name}/${revision}`);
     await mkdir(folder, { recursive: true });
     for (const [file, text] of Object.entries(files)) await writeFile(path.join(folder, file), text);
   }
-  await writeFile(path.join(directory, REPOSITORY), repositoryFile(downloads));
+  await writeFile(path.join(directory, REPOSITORY), repositoryFile(downloads, site));
 }
 
 async function writeKubernetes(

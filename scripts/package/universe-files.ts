@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { VERSION } from '../../src/base/build.ts';
+import type { JsonObject } from '../../src/runtime/dcos/package-template.ts';
 import { appTemplate } from './app-template.ts';
 import { configSchema } from './config-schema.ts';
 import {
@@ -11,6 +12,7 @@ import {
   kubernetesNodeFiles,
   TUNNEL_PROGRAMS,
 } from './kubernetes-files.ts';
+import { type SiteOptions, withOwnName, withSiteDefaults } from './site-defaults.ts';
 
 /** The public Universe has revisions 0 to 2 of the package. */
 export const REVISION = 3;
@@ -58,22 +60,31 @@ export interface UniversePackage {
 }
 
 /** Nodes are offered only if their programs are published. */
-export function universePackages(downloads: Downloads): readonly UniversePackage[] {
+export function universePackages(downloads: Downloads, site: SiteOptions = {}): readonly UniversePackage[] {
   const nodes = {
     name: 'kubernetes-node',
     revision: KUBERNETES_REVISION,
     files: kubernetesNodeFiles(downloads),
   };
-  return [
+  const packages = [
     { name: 'etcd', revision: REVISION, files: universeFiles(downloads) },
     { name: 'kubernetes', revision: KUBERNETES_REVISION, files: kubernetesFiles(downloads) },
     ...(downloads.kubernetes === undefined ? [] : [nodes]),
   ];
+  return packages.map((one) => forSite(one, site[one.name]));
+}
+
+function forSite(plain: UniversePackage, options: JsonObject | undefined): UniversePackage {
+  if (options === undefined) return plain;
+
+  const schema = withSiteDefaults(JSON.parse(plain.files['config.json'] ?? ''), options);
+  const config = formatJson(plain.name === 'etcd' ? withOwnName(schema, options) : schema);
+  return { ...plain, files: { ...plain.files, 'config.json': config } };
 }
 
 /** Returns the document that `dcos package repo add` expects at the repository's URL. */
-export function repositoryFile(downloads: Downloads): string {
-  return formatJson({ packages: universePackages(downloads).map(definitionOf) });
+export function repositoryFile(downloads: Downloads, site: SiteOptions = {}): string {
+  return formatJson({ packages: universePackages(downloads, site).map(definitionOf) });
 }
 
 function definitionOf({ files, revision }: UniversePackage): object {
@@ -115,9 +126,12 @@ function metadata(): object {
     // Some DC/OS CLIs hide the details of a validation error, but they print these notes just before it.
     preInstallNotes: [
       'This DC/OS Service is currently in preview.',
-      'By default, etcd needs three agents with about 1 CPU, 2 GiB of memory and 6.5 GiB of disk each. ' +
-        'The scheduler needs another 0.5 CPUs and 1 GiB of memory.',
-      'For production, set service.tls to "required". The older etcd.tls_enabled and service.virtual_network_enabled ' +
+      'The defaults of this package are those of the configuration directory that it was built for, with its ' +
+        'keys and backups. They suit only the first install of that service. For an upgrade or another service, ' +
+        'run etcd-mesos start.',
+      'Each member needs an agent with room for node.cpus, node.mem and node.disk. ' +
+        'Each scheduler needs another 0.5 CPUs and 1 GiB of memory.',
+      'The older etcd.tls_enabled and service.virtual_network_enabled ' +
         'must not be true. Use scheduler.mem instead of etcd.mem, and scheduler.webui_url instead of ' +
         'etcd.admin-port and etcd.dns-suffix. To list the valid options, run: dcos package describe etcd --config',
       NEEDS_SECRET_STORE,
@@ -127,12 +141,9 @@ function metadata(): object {
     ].join('\n'),
     postInstallNotes: [
       'etcd is starting. Follow its progress with `dcos etcd status`, or open /service/<service.name>/ on your cluster.',
-      'There are no backups until you set archive.s3_url or archive.directory.',
-      'Unless service.tls is "required", anyone who can reach a member can read and write every key.',
       "An agent's file API serves the members' volumes, with their data and keys, and may serve mounted secrets. " +
         'Close it with --authenticate_http_readonly and the ACL access_sandboxes. See docs/security.md.',
-      'Commands that change the cluster need the token from service.api_token_secret or service.api_token. ' +
-        "Without one, they work only in the scheduler's task, through `dcos task exec`.",
+      'To change an option, edit options.json in the configuration directory, and run etcd-mesos start.',
       'The manual is docs/dcos.md in the etcd-mesos repository.',
     ].join('\n'),
     postUninstallNotes:

@@ -18,7 +18,6 @@ interface Request {
   readonly appId: string;
   readonly options?: object;
   readonly replace?: boolean;
-  readonly packageVersion?: string;
 }
 
 const DEFAULTS = { node: { count: 3, mem: 2048 } };
@@ -50,7 +49,7 @@ const cosmos = new Hono().post('/cosmos/service/:action', async ({ req }) => {
   if (req.header('content-type') !== mediaType('request') || req.header('accept') !== mediaType('response')) {
     return refusal('not_valid', 'wrong media type');
   }
-  const { appId, options = {}, replace, packageVersion = '1.0' } = await req.json<Request>();
+  const { appId, options = {}, replace } = await req.json<Request>();
   if (failure !== null && action === 'update') return failure;
   if (appId !== '/team/etcd') return refusal('MarathonAppNotFound', `no app ${appId}`);
   const answer = (fields: object) =>
@@ -61,7 +60,7 @@ const cosmos = new Hono().post('/cosmos/service/:action', async ({ req }) => {
     });
   if (action === 'describe') return answer({ upgradesTo: ['1.1', '1.2'], downgradesTo: [] });
   if (replace === undefined) return refusal('not_parsed', 'replace is missing');
-  if (packageVersion !== '1.0') return refusal('VersionUpgradeNotSupportedInOpen', 'only in Enterprise');
+
   stored = replace ? options : merge(stored ?? {}, options);
   return answer({ marathonDeploymentId: 'deployment-1' });
 });
@@ -197,13 +196,13 @@ describe.skipIf(lacks('openssl'))('with the DC/OS package manager', () => {
     expect(changes).toMatchObject([{ line: 'POST /service/team/etcd/v1/plans/update/start' }]);
   });
 
-  test('package-versions lists the versions, and --package-version asks for one', async () => {
+  test('package-versions lists the versions, and leaves the upgrade to start', async () => {
     expect((await dcosEtcd('update', 'package-versions')).stdout).toBe(
       'Current package version: 1.0\nUpgrades: 1.1, 1.2\nDowngrades: none\n',
     );
     expect(await dcosEtcd('update', 'start', '--package-version=1.1')).toMatchObject({
       code: 1,
-      stderr: expect.stringMatching(/only in Enterprise\n.*how to install a new release/),
+      stderr: expect.stringMatching(/run that release’s etcd-mesos start/),
     });
   });
 

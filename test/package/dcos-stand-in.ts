@@ -8,6 +8,8 @@ import { writeScript } from '../runtime/artifact/fake-parts.ts';
  * flag follows. `security` needs Enterprise's plugin, and a package's command needs that package. An install asks first.
  */
 
+const PLAIN_CONFIG = join(import.meta.dirname, '../../package/config.json');
+
 export interface DcosStandIn {
   readonly variant: 'open' | 'enterprise';
   /** The directory of the secret store, if the CLI has the plugin for it. */
@@ -19,6 +21,10 @@ export interface DcosStandIn {
   readonly fileSecrets?: 'bare' | 'framed';
   /** Shell code that installs the package `$name` with the options file `$options`, which may be empty. It may call `fail`. */
   readonly install?: string;
+  /** Shell code for `dcos package describe`. By default, the package is that of this checkout, without a site's defaults. */
+  readonly describe?: string;
+  /** Shell code for `dcos marathon app list`, `show` and `update`. By default, there is no app. */
+  readonly apps?: string;
   /** What `dcos config show` knows. */
   readonly settings?: Readonly<Record<string, string>>;
   /** Shell code for `dcos marathon app restart`. */
@@ -33,7 +39,12 @@ export interface DcosStandIn {
 /** Writes `dcos` into the folder. It adds each change to the file `changes` there, and fails while `logged-out` exists. */
 export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<void> {
   const { variant, store = '', install = ':', restart = ':', etcd = ':', kubectl = ':' } = standIn;
-  const { remove = ':', fileSecrets = 'bare' } = standIn;
+  const {
+    remove = ':',
+    fileSecrets = 'bare',
+    describe = `cat ${quote(PLAIN_CONFIG)}`,
+    apps = 'echo []',
+  } = standIn;
   const settings = Object.entries(standIn.settings ?? {}).map(
     ([key, value]) => `'config show ${key}') exec echo ${quote(value)} ;;`,
   );
@@ -65,6 +76,9 @@ export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<v
     'marathon app restart') [ "$4" = --force ] && ${restart} || fail 'a deployment is unfinished' ;;
     'config show '*) fail "unknown config key $3" ;;
     'marathon app remove') [ "$4" = --force ] && ${remove} || fail 'a deployment is unfinished' ;;
+    'marathon app list' | 'marathon app show') ${apps}; exit ;;
+    'marathon app update') [ "$4" = --force ] && ${apps} || fail 'Object is not valid' ;;
+    'package describe '*) ${describe}; exit ;;
     'package repo list') sed -n 's/^package repo add --index=0 \\(.*\\) /\\1: /p' "$changes"; exit ;;
     'package repo add') ! grep -q "^package repo add --index=0 $5 " "$changes" || fail 'the repository exists' ;;
     'security secrets get')
@@ -87,7 +101,7 @@ export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<v
       done
       [ -n "$answer" ] || fail 'Continue installing? [yes/no] EOF'
       sed -En "/^package install $name( |$)/h; /^marathon app remove /h; \\$ { x; p; }" "$changes" | grep -q ^package && fail 'Package is already installed'
-      echo 'There are no backups until you set archive.s3_url or archive.directory.' >&2
+      echo 'This DC/OS Service is currently in preview.' >&2
       ${install} || fail 'Object is not valid' ;;
     *) fail "the stand-in does not know: $line" ;;
     esac

@@ -154,6 +154,7 @@ export const onMarathon: OpenPlatform<TestPlatform> = async (context, home) => {
 export const onDcos: OpenPlatform<TestPlatform> = async (context, home) => {
   const { apps, put, remove, platform } = await startAgents(context, home, '/etcd');
   const config = JSON.parse(readFileSync(join(home, 'package/config.json'), 'utf8'));
+  const { version } = JSON.parse(readFileSync(join(home, 'package/package.json'), 'utf8'));
   let stored: object = {};
   const deploy = (options: object): void => {
     put(renderApp(options));
@@ -174,7 +175,7 @@ export const onDcos: OpenPlatform<TestPlatform> = async (context, home) => {
     return [
       200,
       {
-        package: { version: '1', config },
+        package: { version, config },
         upgradesTo: [],
         downgradesTo: [],
         resolvedOptions,
@@ -193,6 +194,7 @@ export const onDcos: OpenPlatform<TestPlatform> = async (context, home) => {
     variant: 'open',
     settings: { 'core.dcos_url': router.url, 'core.dcos_acs_token': LOGIN, 'core.ssl_verify': router.caFile },
     install: `curl -sf --data-binary "@$options" ${cosmos}/install || fail 'Options JSON failed validation'`,
+    describe: lineOf(['cat', join(home, 'package/config.json')]),
     remove: `curl -sf -d '' ${cosmos}/remove`,
     restart: `curl -sf -d '' ${cosmos}/restart`,
     etcd: `env ${variables} etcd-mesos --as-dcos-subcommand "$@"`,

@@ -48,7 +48,7 @@ async function startsFirst(
   }
   const output = succeeded(await start());
   expect(output).toContain(`Next: ${platform.program} drill run lose-majority --config ${home}/etcd\n`);
-  expect(output).not.toContain('There are no backups');
+  expect(output).not.toContain('currently in preview');
   const { health, archive, warnings } = await view();
   expect([health.state, archive?.lastVerification?.problems]).toEqual(['healthy', []]);
   expect(warnings.some(({ code }) => code === 'backups-on-own-disk')).toBe(hasAgents);

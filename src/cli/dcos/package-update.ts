@@ -26,7 +26,7 @@ export function addPackageUpdate(update: Command, start: Command): void {
       '--options <file>',
       'Restart the scheduler with the package options in this JSON file, or in stdin',
     ),
-    new Option('--package-version <version>', 'Restart the scheduler from this version of the package'),
+    new Option('--package-version <version>').hideHelp(),
     new Option('--replace', 'Drop the stored options instead of merging --options into them'),
     new Option('--no-check', 'Send the options even if the scheduler seems unable to start with them'),
   ]) {
@@ -49,6 +49,11 @@ export function isPackageUpdate({ options, packageVersion, replace }: PackageUpd
 
 export async function updatePackage(flags: PackageUpdateFlags, start: Command): Promise<void> {
   const { options: file, packageVersion, replace = false } = flags;
+  // Cosmos would fill in the new package's defaults, which name the keys of the directory that it was built for.
+  if (packageVersion !== undefined)
+    start.error(
+      'error: to change the package’s version, run that release’s etcd-mesos start. See docs/upgrade.md.',
+    );
   if (replace && file === undefined)
     start.error('error: --replace needs --options, or it would reset every option');
   const options =
@@ -57,7 +62,7 @@ export async function updatePackage(flags: PackageUpdateFlags, start: Command): 
       : await readPackageOptions(file).catch((error: unknown) =>
           start.error(`error: --options ${file} cannot be used: ${describeError(error)}`),
         );
-  const [service, update] = [await selectedService(), { options, packageVersion, replace }];
+  const [service, update] = [await selectedService(), { options, replace }];
   if (flags.check !== false) {
     const { checkUpdate } = await import('../../runtime/dcos/update-check.ts');
     const { warnings, loss } = await checkUpdate(service, update);

@@ -1,14 +1,20 @@
+import { posix } from 'node:path';
 import { type Command, CommanderError, Option } from 'commander';
+import { describeError } from '../../base/errors.ts';
 import { OPTIONS } from '../../protocol/options/options.ts';
 import { awaitOldSchedulers, explainAbsence } from '../../runtime/dcos/absent-scheduler.ts';
 import { adminRouterRoute } from '../../runtime/http/admin-router.ts';
 import type { DcosService } from '../../runtime/http/cosmos.ts';
-import { configuredCluster, configuredService } from '../../runtime/http/dcos-settings.ts';
+import {
+  configuredCluster,
+  configuredDirectory,
+  configuredService,
+} from '../../runtime/http/dcos-settings.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import type { CommandEntry } from '../commands.ts';
 import { enterDcosMode } from '../common/dcos-mode.ts';
 import { parserOf } from '../common/option-values.ts';
-import { prettyJson } from '../common/output.ts';
+import { prettyJson, printNote } from '../common/output.ts';
 
 const NAME = 'dcos etcd';
 const SUMMARY = 'Manage an etcd service';
@@ -17,7 +23,10 @@ const DEFAULT_SERVICE = 'etcd';
 /** The CLI of DC/OS 1.11 checks `dcos config set etcd.…` against this schema. */
 const CONFIG_SCHEMA = {
   type: 'object',
-  properties: { service_name: { type: 'string', description: 'The service to use if --name is not given' } },
+  properties: {
+    service_name: { type: 'string', description: 'The service to use if --name is not given' },
+    config: { type: 'string', description: 'The configuration directory to use if --config is not given' },
+  },
   additionalProperties: false,
 };
 
@@ -53,6 +62,7 @@ export function becomeSubcommand(
   const givenService = (): string | null => program.opts<{ name?: string }>().name ?? null;
   const chosenService = async (): Promise<string | null> =>
     givenService() ?? (await configuredService(process.env));
+  program.hook('preSubcommand', async () => await useConfiguredDirectory(chosenService));
   if (typed === 'permissions' || typed === 'check' || typed === 'status') {
     program.hook('preAction', async (_program, command) => {
       // Only `permissions`, `check` and `status --direct` take the scheduler's options.
@@ -90,6 +100,21 @@ export function becomeSubcommand(
     programFor: (command) =>
       entries.some(({ name }) => name === command.split(' ')[0]) ? programName() : null,
   });
+}
+
+/** Lets the setting `etcd.config` stand in for ETCD_MESOS_CONFIG, but only for the directory's own service (rule D4). */
+async function useConfiguredDirectory(chosenService: () => Promise<string | null>): Promise<void> {
+  const directory = process.env['ETCD_MESOS_CONFIG'] ? null : await configuredDirectory(process.env);
+  if (directory === null) return;
+
+  const appId = posix.join('/', (await chosenService()) ?? DEFAULT_SERVICE);
+  const { readSetup } = await import('../../install/setup/setup.ts');
+  try {
+    const { options } = await readSetup(directory, [], { needsMaster: false });
+    if (posix.join('/', options.frameworkName) === appId) process.env['ETCD_MESOS_CONFIG'] = directory;
+  } catch (error) {
+    printNote(`The DC/OS setting etcd.config is ignored: ${describeError(error)}`);
+  }
 }
 
 /** Prints the text and ends the parsing successfully, as Commander does for --version. */

@@ -15,6 +15,7 @@ export interface Facts {
   readonly dataSize: number;
 }
 
+export const DEFAULT_DATA_SIZE = 2 * 1024 ** 3;
 export const DCOS_MASTER = 'zk://master.mesos:2181/mesos';
 /** Defaults that suit production. They are spelled out, because each is a decision that the owner should see. */
 const SHOWN = [

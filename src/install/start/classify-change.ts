@@ -21,7 +21,10 @@ export function classifyFileChange(change: Change): ServiceChange {
   return classify(change, findOption('file', change.name)?.option, PROXY_VALUES.get(change.name));
 }
 
+export const PACKAGE_VERSION = 'the package';
+
 const PACKAGE_VALUES: ReadonlyMap<string, Holds> = new Map([
+  [PACKAGE_VERSION, 'release'],
   ['scheduler.image', 'release'],
   ['artifact.use_image', 'release'],
   ['scheduler.secrets_directory', 'credential'],

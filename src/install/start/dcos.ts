@@ -1,5 +1,3 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { jsonOf } from '../../base/body.ts';
 import { describeError, hasCode } from '../../base/errors.ts';
@@ -17,11 +15,21 @@ import { appOf, dcosWipeCommand, listApps, type MarathonApp } from '../../runtim
 import { createSchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
 import { DCOS_FILE, dcosEtcd, packageKeysFor, packageOptionsOf, readPackageFile } from '../setup/dcos.ts';
-import { copyLinesOf, partOf } from '../setup/marathon.ts';
+import { copyLinesOf } from '../setup/marathon.ts';
 import { jsonText, type Setup, SetupError } from '../setup/setup.ts';
 import { type AppWatch, watchApp } from './app-watch.ts';
 import { changesBetween, settingsOf } from './changes.ts';
-import { classifyPackageChange } from './classify-change.ts';
+import { classifyPackageChange, PACKAGE_VERSION } from './classify-change.ts';
+import {
+  inspectWayBack,
+  isSameRelease,
+  optionsStep,
+  type PackageRelease,
+  readOwnRelease,
+  readPublished,
+  undoingSiteDefaults,
+  upgradeStep,
+} from './dcos-package.ts';
 import { inspectSecrets } from './dcos-secrets.ts';
 import { acceptsAt } from './direct-scheduler.ts';
 import { type FormerValues, inspectFallback, readFormerValues } from './former-values.ts';
@@ -113,8 +121,8 @@ async function askScheduler({ setup, cluster, appId }: Dcos): Promise<Sighting> 
 interface InstalledPackage {
   /** With the defaults. `null` if there is no such service. */
   readonly old: Values | null;
-  /** That of the installed version, or else of the one that will be installed. */
-  readonly schema: Values;
+  /** `null` if there is no such service, or Cosmos cannot be asked about it. */
+  readonly release: PackageRelease | null;
   readonly hasSubcommand: boolean;
   /** Marathon does not restart an app without instances. */
   readonly isSuspended: boolean;
@@ -131,11 +139,11 @@ async function readPackage(dcos: Dcos): Promise<InstalledPackage> {
   }
   const printed = jsonOf((await attempt([...dcosEtcd(setup), 'describe'])).stdout);
   const described = app && cluster && (await describeService({ cluster, name: setup.options.frameworkName }));
-  const schema: Values = described?.package.config ?? JSON.parse(await readPackageFile('config.json'));
+  const release = described && { version: described.package.version, schema: described.package.config ?? {} };
   const stored = described === null ? printed : (described.resolvedOptions ?? {});
   return {
-    old: isValues(stored) ? merge(defaultsOf(schema), stored) : null,
-    schema,
+    old: isValues(stored) ? merge(defaultsOf(release?.schema ?? {}), stored) : null,
+    release,
     hasSubcommand: isValues(printed),
     isSuspended: app?.instances === 0,
   };
@@ -148,24 +156,30 @@ async function inspect(
 ): Promise<SchedulerService> {
   const file = path.join(wanted.directory, DCOS_FILE);
   const stored = await readGenerated(file);
-  const { old, schema, hasSubcommand, isSuspended } = await readPackage(dcos);
-  const defaults = defaultsOf(schema);
-  // The package of release 0.6 would refuse the key.
-  const fingerprint = FINGERPRINT in partOf(defaults, 'scheduler') ? wanted.fingerprint : null;
+  const { old: resolved, release, hasSubcommand, isSuspended } = await readPackage(dcos);
+  const own = await readOwnRelease();
+  const isUpgrade = release !== null && !isSameRelease(release, own);
+  const target = release === null || isUpgrade ? await readPublished(own) : release;
+  const { schema, version } = target;
+  const old = resolved && (release === null ? merge(defaultsOf(schema), resolved) : resolved);
+
   const valuesFor = async (setup: Setup): Promise<Values> =>
     JSON.parse(
       jsonText(
         merge(await packageOptionsOf(setup, stored), {
-          scheduler: { [FINGERPRINT]: fingerprint ?? undefined },
+          scheduler: { [FINGERPRINT]: wanted.fingerprint ?? undefined },
         }),
       ),
     );
-  const values = await valuesFor(wanted);
-  const complete = merge(defaults, values);
+  const values = merge(undoingSiteDefaults(target, own), await valuesFor(wanted));
+  const complete = merge(defaultsOf(schema), values);
   const template = await readPackageFile('marathon.json.mustache');
   const before = old && readPackageValues(old, template);
   const after = readPackageValues(complete, template);
-  const changes = old === null ? [] : changesBetween(settingsOf(old), settingsOf(complete));
+  const changes = [
+    ...(isUpgrade ? [{ name: PACKAGE_VERSION, before: release.version, after: version }] : []),
+    ...(old === null ? [] : changesTo(complete, old)),
+  ];
   const packageKeys = await packageKeysFor(wanted.given);
   const agentFolder = settingsOf(values)['scheduler.secrets_directory'];
   const secrets = agentFolder ? { prepare: [], outdated: [], problems: [] } : await inspectSecrets(wanted);
@@ -185,22 +199,22 @@ async function inspect(
       ? await findTwin(wanted.options.frameworkName, () => listApps(cluster))
       : {};
 
-  const version = `--package-version=${JSON.parse(await readPackageFile('package.json')).version}`;
   const install = ['dcos', 'package', 'install', 'etcd'];
   // The plan has made the same check.
   const update = (to: Values): Step =>
     optionsStep([...dcosEtcd(wanted), 'update', 'start', '--replace'], to, ['--no-check']);
   const restart = (): Step => {
-    if (old === null) return optionsStep(install, values, ['--yes', version]);
+    if (old === null) return optionsStep(install, values, ['--yes', `--package-version=${version}`]);
+    if (isUpgrade) return upgradeStep(dcos.appId, version, values);
     if (changes.length > 0 || isSuspended) return update(values);
     return restarting(commandStep('dcos', 'marathon', 'app', 'restart', '--force', dcos.appId));
   };
   // An uninstall would destroy the members of whichever cluster has this name.
-  const takeBack =
-    old === null ? commandStep('dcos', 'marathon', 'app', 'remove', '--force', dcos.appId) : update(old);
+  let takeBack = commandStep('dcos', 'marathon', 'app', 'remove', '--force', dcos.appId);
+  if (old !== null) takeBack = isUpgrade ? await inspectWayBack(dcos.appId) : update(old);
   const classify = (change: Change): ServiceChange => classifyPackageChange(change, packageKeys);
   const wayBackTo = (saved: FormerValues): WayBack => ({
-    changes: changesBetween(settingsOf(saved.service), settingsOf(complete)).map(classify),
+    changes: changesTo(complete, saved.service).map(classify),
     revert: [update(saved.service), writeStep(file, jsonText(saved.generated))],
   });
   const installedValues = old && { service: old, generated: stored };
@@ -222,7 +236,10 @@ async function inspect(
     problems,
     notes: [...generated.notes, ...notes],
     prepare: [
-      ...when(old !== null && !hasSubcommand, commandStep(...install, '--cli', '--yes')),
+      ...when(
+        old !== null && (isUpgrade || !hasSubcommand),
+        commandStep(...install, '--cli', '--yes', `--package-version=${version}`),
+      ),
       ...secrets.prepare,
     ],
     restart: isSame ? [restart()] : [restart(), ...generated.write],
@@ -233,37 +250,7 @@ async function inspect(
   };
 }
 
-/**
- * The options go in a file of their own, so that `dcos.json` never has one that is meant for one start. The package's
- * notes are not shown, because they advise what `init` has already set.
- */
-function optionsStep(command: readonly string[], values: Values, flags: readonly string[]): Step {
-  const send = async (): Promise<void> => {
-    const folder = await mkdtemp(path.join(tmpdir(), 'etcd-mesos-start-'));
-    try {
-      const file = path.join(folder, DCOS_FILE);
-      await writeFile(file, jsonText(values));
-      const { failure } = await attempt([...command, `--options=${file}`, ...flags]);
-      if (failure === null) return;
-      throw new SetupError(
-        'step-failed',
-        `${lineOf(command)} failed: ${/^Error: .*/ms.exec(failure)?.[0] ?? failure}`,
-        { hint: `${adviceFor(failure)}Correct the cause, and repeat your command.` },
-      );
-    } finally {
-      await rm(folder, { recursive: true });
-    }
-  };
-  return { text: lineOf(command), run: send };
-}
-
-/** The CLI drops the details of what Cosmos and Marathon refuse. */
-function adviceFor(failure: string): string {
-  if (/Package \[.*not found|Version \[.*not found/.test(failure))
-    return 'The attached cluster needs this release’s package: see “Build and publish” in docs/dcos.md. ';
-  if (failure.includes('Options JSON failed validation'))
-    return 'The cluster’s package has other options than this release’s. To list them, run dcos package describe etcd --config. ';
-  if (failure.includes('Object is not valid'))
-    return 'Marathon has refused the app. Open source DC/OS refuses any secret: there, use init --run-with dcos. ';
-  return '';
+/** An empty option is one that is not set. */
+function changesTo(values: Values, from: Values): readonly Change[] {
+  return changesBetween(settingsOf(from), settingsOf(values)).filter(({ before, after }) => before || after);
 }

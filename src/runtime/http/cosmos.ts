@@ -22,7 +22,6 @@ export type PackageOptions = Readonly<Record<string, unknown>>;
 
 export interface ServiceUpdate {
   readonly options: PackageOptions | undefined;
-  readonly packageVersion: string | undefined;
   /** Whether the stored options are dropped. Otherwise, `options` are merged into them. */
   readonly replace: boolean;
 }
@@ -61,7 +60,6 @@ const HINTS = new Map([
     'JsonSchemaMismatch',
     'Nothing was changed. To list the valid options, run dcos package describe etcd --config.',
   ],
-  ['VersionUpgradeNotSupportedInOpen', 'See “On DC/OS” in docs/upgrade.md for how to install a new release.'],
 ]);
 
 export async function describeService(service: DcosService): Promise<ServiceDescription> {

@@ -64,6 +64,11 @@ export async function configuredService(environment: Environment): Promise<strin
   });
 }
 
+/** Returns the setting `etcd.config`, or `null` if it is not set. */
+export async function configuredDirectory(environment: Environment): Promise<string | null> {
+  return await setting(environment, 'DCOS_ETCD_CONFIG', 'etcd.config');
+}
+
 async function configuredTls(environment: Environment): Promise<DcosCluster['tls']> {
   if (environment['DCOS_TLS_INSECURE'] === '1') return { isInsecure: true };
   // The setting is true, false, or the path of a CA file.

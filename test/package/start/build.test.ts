@@ -12,12 +12,13 @@ import { temporaryDirectory } from '../../proxy/proxy-process.ts';
 const run = promisify(execFile);
 const SCRIPT = path.resolve(import.meta.dirname, '../../../scripts/package.ts');
 const ASSETS = 'https://files.example/dcos/';
+const SITE = ['--config', 'etcd', '--archive', '/mnt/archive'];
 
 test('the build is reproducible and contains every download of resource.json', async (context) => {
   const directory = await mkdtemp(path.join(tmpdir(), 'etcd-mesos-universe-'));
   context.onTestFinished(async () => await rm(directory, { recursive: true }));
   for (const output of ['first', 'second']) {
-    const args = [SCRIPT, '--assets', ASSETS, '--output', output];
+    const args = [SCRIPT, '--assets', ASSETS, '--output', output, ...SITE];
     const { stdout } = await run(process.execPath, args, { env: { INIT_CWD: directory } });
     expect(stdout).toContain(`dcos package repo add --index=0 etcd-mesos ${ASSETS}repo.json`);
   }
@@ -57,7 +58,7 @@ async function withPrograms(context: TestContext) {
   const prepare = async (...args: readonly string[]) =>
     await run(
       process.execPath,
-      [SCRIPT, '--assets', ASSETS, '--output', 'www', '--kubernetes', 'programs', ...args],
+      [SCRIPT, '--assets', ASSETS, '--output', 'www', '--kubernetes', 'programs', ...SITE, ...args],
       { env },
     );
   return { home, prepare };
@@ -76,28 +77,24 @@ test('--kubernetes writes every download and the secrets, keeps the secrets, and
       .update(await read(`www/${KUBECTL_ZIP}`))
       .digest('hex'),
   );
-  const stored = [...stdout.matchAll(/secrets create --file (\S+) (\S+)/g)];
-  expect(stored.map(([, , name]) => name)).toEqual(
-    expect.arrayContaining(['kubernetes/ca-key', 'kubernetes-node/bootstrap-pem']),
-  );
-  for (const [, file = ''] of stored) expect((await read(file)).length).toBeGreaterThan(0);
+  expect(stdout).toContain('\n     dcos package install etcd\n     dcos package install kubernetes\n');
   await expect(run('grep', ['-rlI', 'PRIVATE KEY', 'www'], { cwd: home })).rejects.toMatchObject({ code: 1 });
 
-  const key = await read('.kube/etcd-mesos/ca.key');
-  await rm(path.join(home, '.kube/etcd-mesos/node'), { recursive: true });
+  const key = await read('etcd/kubernetes/ca.key');
+  await rm(path.join(home, 'etcd/kubernetes/node'), { recursive: true });
   await prepare();
-  expect([await read('.kube/etcd-mesos/ca.key'), String(await read('www/repo.json'))]).toEqual([
+  expect([await read('etcd/kubernetes/ca.key'), String(await read('www/repo.json'))]).toEqual([
     key,
     repository,
   ]);
-  expect(String(await read('.kube/etcd-mesos/node/bootstrap.pem'))).toContain('CERTIFICATE');
+  expect(String(await read('etcd/kubernetes/node/bootstrap.pem'))).toContain('CERTIFICATE');
 });
 
 test('--kubernetes writes nothing if the secrets would be published, or a program is unusable', async (context) => {
   const { home, prepare } = await withPrograms(context);
   await symlink('.', path.join(home, 'link'));
   await expect(prepare('--secrets', 'link/www/keys')).rejects.toThrow('would be published');
-  await expect(prepare('--secrets', 'programs')).rejects.toThrow('is missing');
+  await expect(prepare('--config', 'link/www/etcd')).rejects.toThrow('would be published');
   await rm(path.join(home, 'programs/kubelet'));
   await expect(prepare()).rejects.toThrow('lacks kubelet');
   await writeFile(path.join(home, 'programs/kubelet'), '<Error>NoSuchKey</Error>');
