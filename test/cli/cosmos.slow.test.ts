@@ -201,7 +201,7 @@ describe.skipIf(lacks('openssl'))('with the DC/OS package manager', () => {
       'Current package version: 1.0\nUpgrades: 1.1, 1.2\nDowngrades: none\n',
     );
     expect(await dcosEtcd('update', 'start', '--package-version=1.1')).toMatchObject({
-      code: 1,
+      code: 2,
       stderr: expect.stringMatching(/run that release’s etcd-mesos start/),
     });
   });
