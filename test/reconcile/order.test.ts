@@ -256,7 +256,8 @@ describe('running the members', () => {
 
   it('rollOut before keepMembersRunning: the seat of a member that an update moves is asked for with the new options', () => {
     const world = whole(new SmallWorld());
-    untilUpdateIsDue(world, { resources: { ...world.spec.resources, diskMb: 4096 } });
+    const etcd = { ...world.spec.etcd, quotaBytes: 2 ** 32 };
+    untilUpdateIsDue(world, { etcd, resources: { ...world.spec.resources, diskMb: 12_800 } });
     expect(world.step(1_000).wants).toContainEqual(
       expect.objectContaining({
         kind: 'seat',

@@ -230,6 +230,7 @@ describe('pod replace', () => {
     world.refuse.add('start');
     for (let step = 0; step < 5; step += 1) world.step();
     expect(pod(world, 'replace', 'etcd-1').outcome).toBe('done');
+    world.until(() => world.record.seats.length === 4);
     world.step();
     expect(world.record.disruption).toBeNull();
     world.refuse.clear();

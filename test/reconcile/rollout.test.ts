@@ -605,7 +605,7 @@ describe('changed resources', () => {
   it('do not move a member if they are reverted before an agent has room', () => {
     const world = healthyWorld();
     world.offersFit = false;
-    restartWith(world, { resources: { ...MORE, diskMb: 4096 } });
+    restartWith(world, { resources: { ...world.spec.resources, diskMb: 4096 } });
     world.step();
     run(world, () => world.record.seats.some(({ lost }) => lost?.cause === 'moved'));
     idle(world);

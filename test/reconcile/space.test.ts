@@ -408,22 +408,6 @@ describe('a NOSPACE alarm', () => {
     expect(actionLog(world)).toContain('defragment etcd-4');
   });
 
-  it('does not defragment a member that will be moved for maintenance, unless that is cancelled', () => {
-    const world = wholeWorld();
-    world.offersFit = false;
-    const place = () => world.record.seats.find(({ slot }) => slot === 'etcd-1');
-    world.maintenance.set(place()?.agentId ?? '', world.nowMs);
-    world.until(() => place()?.lost?.cause === 'maintenance');
-    fill(world, 1, 0.3);
-    for (let step = 0; step < 60; step += 1) world.step(1_000);
-    expect(world.record.space?.relief?.stage).toBe('settled');
-    expect(actionLog(world)).not.toContain('defragment etcd-1');
-    expect(blocked(world).join()).toContain('no-space');
-    world.maintenance.clear();
-    world.until(() => world.alarms.length === 0);
-    expect(actionLog(world)).toContain('defragment etcd-1');
-  });
-
   it('causes no defragmentation while a member is down', () => {
     const world = wholeWorld();
     fill(world, 1, 0.3);

@@ -346,15 +346,24 @@ describe('the certificate authority', () => {
     expect(world.record.tls?.authorities).toMatchObject([{ id: 'ca-2' }]);
   });
 
-  it('does not sign while a member that is being moved still runs without trusting it', () => {
+  it('is replaced while a move waits for room', () => {
     const world = worldThatIs('closed');
     world.offersFit = false;
+    world.maintenance.set(world.seat('etcd-1').agentId, world.nowMs);
+    world.command('rotate-ca');
+    world.wait(120);
+    expect(trustedBy(world)).toEqual(Array(3).fill('ca-2'));
+  });
+
+  it('does not sign while a member that is being moved still runs without trusting it', () => {
+    const world = worldThatIs('closed');
+    world.refuse.add('prepare');
     world.maintenance.set(world.seat('etcd-1').agentId, world.nowMs);
     world.command('rotate-ca');
     world.wait(60);
     expect(world.record.tls?.signer?.id).toBe('ca-1');
     expect(world.waits()).toContain('waiting for etcd-1 to be replaced');
-    world.offersFit = true;
+    world.refuse.clear();
     world.reach('closed');
     expect(world.record.tls?.authorities).toMatchObject([{ id: 'ca-2' }]);
   });

@@ -7,6 +7,7 @@ import { membershipOf } from '../../reconcile/members/membership.ts';
 import type { Observation, Spec } from '../../reconcile/observation.ts';
 import { type Pass, slotsOf, startPass, updateNeedsForce } from '../../reconcile/pass.ts';
 import { objectionToTarget } from '../../reconcile/updates/update-objections.ts';
+import { isMovedByUpdate } from '../../reconcile/updates/update-steps.ts';
 import {
   describeUpdate,
   differenceOf,
@@ -144,7 +145,7 @@ function stepOf(record: ClusterRecord, slot: string, { pass, target, waits }: Pl
   if (rollout?.failed?.slot === slot) return step(name, 'ERROR', rollout.failed.message);
   if (rollout?.step?.slot === slot) {
     const isBegun = disruption?.kind !== 'update' || disruption.begun;
-    const moves = seats.some(({ lost }) => lost?.cause === 'moved');
+    const moves = seats.some(isMovedByUpdate);
     const what = moves
       ? 'moving the member because its agent lacks resources'
       : 'updating the member and waiting for it to become healthy';

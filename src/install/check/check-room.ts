@@ -1,6 +1,6 @@
 import { option, sentences } from '../../base/message.ts';
 import { countOf } from '../../base/quantities.ts';
-import { findOurs } from '../../framework/adoption/found-seats.ts';
+import { type FoundSeat, findOurs } from '../../framework/adoption/found-seats.ts';
 import { ownerOf } from '../../framework/mesos/labels.ts';
 import { agentOffersOf } from '../../framework/placement/agent-offers.ts';
 import { type Match, matchOffers } from '../../framework/placement/match-offers.ts';
@@ -13,6 +13,7 @@ import * as Resources from '../../local/resources/resources.ts';
 import type { Offer } from '../../mesos/wire.ts';
 import { CLUSTER_SIZES, DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
 import { newRecord } from '../../protocol/record/cluster-record.ts';
+import type { Seat } from '../../protocol/record/seat.ts';
 import { type Judged, judged } from './check-line.ts';
 import type { SeenMesos } from './check-master.ts';
 
@@ -21,43 +22,24 @@ const ADVICE = sentences`Add agents, or change ${option('--cpus')}, ${option('--
 
 /** Lets the scheduler's own code place a whole cluster on what is free, and on what that cluster has already. */
 export function judgeRoom(mesos: SeenMesos): readonly Judged[] {
-  const { config, roles, master } = mesos;
+  const { config, roles } = mesos;
   const { name, role } = config.framework;
-  const seated = new Set(findOurs(mesos.facts, name).seats.map(({ owner }) => owner.slot)).size;
+  const { seats: found } = findOurs(mesos.facts, name);
+  const seated = new Set(found.map(({ owner }) => owner.slot)).size;
   const size =
     config.spec.size ?? CLUSTER_SIZES.find((one) => seated > 0 && one >= seated) ?? DEFAULT_CLUSTER_SIZE;
-  const place = (offers: readonly Offer[]): Match =>
-    matchOffers({
-      wants: Array.from({ length: size }, (_, at) => ({
-        kind: 'seat',
-        slot: `etcd-${at}`,
-        run: config.spec,
-        reason: '',
-      })),
-      record: newRecord({ cluster: name, framework: { name, id: name }, size, token: name, openedAtMs: 0 }),
-      offers: agentOffersOf(offers, role, config.placement.attributes),
-      masterRegion: master.domain?.fault_domain?.region.name ?? null,
-      config,
-      schedulerKey: '',
-      freshId: 'check',
-      wallMs: 0,
-      launchFailures: new Map(),
-      seenValues: new Map(),
-      portHistory: new Map(),
-    });
-  const offers = offersOf(mesos, 'at most');
+  const slots = Array.from({ length: size }, (_, at) => `etcd-${at}`);
+  const place = (offers: readonly Offer[]): Match => placeSlots(mesos, { slots, seats: [], offers });
+  const offers = offersOf(mesos, 'at most', found);
   const { record, unmatched, judged: all } = place(offers);
   if (unmatched.length > 0) {
     const rejections = all
       .slice(-offers.length)
       .filter(({ offer }) => record.seats.every(({ agentId }) => agentId !== offer.agent.id));
-    const why = rejections
-      .slice(0, REJECTIONS_SHOWN_MAX)
-      .map(({ offer, requirements }) => `. ${offer.agent.hostname}: ${describeRequirements(requirements)}`);
     return [
       judged(
         'failed',
-        `${countOf(offers.length, 'usable agent')} can take ${record.seats.length} of ${countOf(size, 'member')}${why.join('')}`,
+        `${countOf(offers.length, 'usable agent')} can take ${record.seats.length} of ${countOf(size, 'member')}${describeRejections(rejections)}`,
         ADVICE,
       ),
     ];
@@ -73,7 +55,7 @@ export function judgeRoom(mesos: SeenMesos): readonly Judged[] {
       ? describeReachedLimit({ kind: 'shown', roles }, { role, need: needOf(config) }, size - seated)
       : null;
   return [
-    place(offersOf(mesos, 'at least')).unmatched.length > 0
+    place(offersOf(mesos, 'at least', found)).unmatched.length > 0
       ? judged('unknown', `${room}, unless roles that the master hides from us use that room`)
       : judged('passed', unspared.length > 0 ? room : `${room}, with a spare for each`),
     ...(unspared.length > 0
@@ -90,15 +72,52 @@ export function judgeRoom(mesos: SeenMesos): readonly Judged[] {
   ];
 }
 
+/** @param given.seats the members that stay where they are */
+export function placeSlots(
+  { config, master }: SeenMesos,
+  given: {
+    readonly slots: readonly string[];
+    readonly seats: readonly Seat[];
+    readonly offers: readonly Offer[];
+  },
+): Match {
+  const { slots, seats, offers } = given;
+  const { name, role } = config.framework;
+  const size = slots.length + seats.length;
+  const blank = newRecord({ cluster: name, framework: { name, id: name }, size, token: name, openedAtMs: 0 });
+  return matchOffers({
+    wants: slots.map((slot) => ({ kind: 'seat', slot, run: config.spec, reason: '' })),
+    record: { ...blank, seats: [...seats] },
+    offers: agentOffersOf(offers, role, config.placement.attributes),
+    masterRegion: master.domain?.fault_domain?.region.name ?? null,
+    config,
+    schedulerKey: '',
+    freshId: 'check',
+    wallMs: 0,
+    launchFailures: new Map(),
+    seenValues: new Map(),
+    portHistory: new Map(),
+  });
+}
+
+/** Returns a sentence for each of the first agents, to be appended to another. */
+export function describeRejections(rejections: Match['judged']): string {
+  return rejections
+    .slice(0, REJECTIONS_SHOWN_MAX)
+    .map(({ offer, requirements }) => `. ${offer.agent.hostname}: ${describeRequirements(requirements)}`)
+    .join('');
+}
+
 /**
  * What each agent could offer. The master hides what roles that we may not view have reserved or use, except in its sums.
  * These do not say whether a hidden task runs on a hidden reservation, so they give only bounds.
+ * @param freed the seats whose resources count as free
  */
-function offersOf(
-  { config, facts, usage, flags }: SeenMesos,
+export function offersOf(
+  { facts, usage, flags }: SeenMesos,
   bound: 'at least' | 'at most',
+  freed: readonly FoundSeat[],
 ): readonly Offer[] {
-  const { seats } = findOurs(facts, config.framework.name);
   const sumsOf = new Map(usage.map((sums) => [sums.id, sums]));
   return facts.agents.agents.flatMap(
     ({ agent_info: info, total_resources: total, allocated_resources: used = [] }) => {
@@ -111,7 +130,7 @@ function offersOf(
         const value = Math.max(0, (sums.used_resources[name] ?? 0) - sumOf(used, name) - reserved);
         return { name, type: 'SCALAR', scalar: { value } } as const;
       });
-      const own = seats
+      const own = freed
         .flatMap(({ agentId, resources }) => (agentId === info.id.value ? resources : []))
         .map((one) =>
           ownerOf(one) === null ? one : Resources.withoutReservation(Resources.withoutVolume(one)),

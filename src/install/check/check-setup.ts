@@ -22,6 +22,7 @@ import { judgeMaster, judgePermissions, readMesos } from './check-master.ts';
 import { checkOldCluster } from './check-old-cluster.ts';
 import { judgeRoom } from './check-room.ts';
 import { checkPlace, judgeState, readRecord } from './check-storage.ts';
+import { checkQuota, type Installed, judgeMoves } from './check-update.ts';
 
 /** For each topic, and they are observed at once. Single requests have shorter limits, with clearer errors. */
 const TOPIC_MS_MAX = 40_000;
@@ -58,8 +59,16 @@ export async function checkSetup(
     (found) => found.version,
     () => null,
   );
+  const installed = Promise.all([mesos.catch(() => null), record.catch(() => null)]).then(
+    ([seen, stored]): Installed => ({ mesos: seen, record: stored }),
+  );
   const topics = await Promise.all([
     about('options', 'the options', Promise.resolve(judgeOptions(options))),
+    about(
+      'options',
+      option('--quota-backend-bytes'),
+      installed.then((found) => checkQuota(options, found, clock)),
+    ),
     about(
       'options',
       option('--tls-ca-certificate-file'),
@@ -78,6 +87,7 @@ export async function checkSetup(
     about('master', sentences`${option('--master')}, and that the masters run`, mesos.then(judgeMaster)),
     about('permissions', option('--principal'), mesos.then(judgePermissions, unseen)),
     about('agents', option('--placement'), mesos.then(judgeRoom, unseen)),
+    about('agents', option('--placement'), installed.then(judgeMoves)),
     about('state', stateOptions, state),
     about('archive', option('--archive'), place('archive')),
     about('copy', option('--archive-copy'), place('copy')),

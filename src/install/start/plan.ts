@@ -6,6 +6,7 @@ import { DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
 import { forbiddenChanges, oneStartFlagsOf } from '../../protocol/options/option-groups.ts';
 import { type OptionKey, optionSpec, type SchedulerOptions } from '../../protocol/options/options.ts';
 import { WATCHING } from '../../protocol/released-sentences.ts';
+import { objectionToQuota } from '../../reconcile/updates/quotas.ts';
 import { EXIT } from '../../runtime/exit-code.ts';
 import { SetupError } from '../setup/setup.ts';
 import { mustNotReturn } from './classify-change.ts';
@@ -71,7 +72,7 @@ export function planScheduler(seen: Observation, consent: Consent): Plan | Setup
   const problems = [
     ...service.problems,
     ...newMistakes(seen),
-    ...(whyForeign === null ? [...harmfulChanges(seen), ...seen.originProblems] : []),
+    ...(whyForeign === null ? [...harmfulChanges(seen), ...quotaProblems(seen), ...seen.originProblems] : []),
   ];
   // The operator can copy a new key to the agents only after this plan has written it.
   const awaitsNewKey = whyForeign !== null && Object.keys(wanted.newFiles).length > 0;
@@ -302,6 +303,14 @@ function harmfulChanges({ wanted, service, sighting }: Observation): readonly Me
     ...forbiddenChanges(before, wanted.options),
     ...lockedOut.map(({ key, keyFile }) => wrongKeyProblem(keyFile, before[key])),
   ];
+}
+
+/** If no scheduler tells the size of the data, the new one makes this comparison (rule H13). */
+function quotaProblems({ wanted, sighting }: Observation): readonly Message[] {
+  if (sighting.state !== 'answers') return [];
+
+  const refusal = objectionToQuota(sighting.view.members, wanted.options.quotaBytes);
+  return refusal === null ? [] : [sentences`${refusal.problem}. ${refusal.advice}.`];
 }
 
 export const LOCATION_KEYS = [

@@ -50,6 +50,15 @@ export function hasRoomForProgram({ diskMb, walDiskMb }: DiskOptions, quotaBytes
   return diskMb - neededDiskMb(walDiskMb, quotaBytes) + quotaBytes / MIB >= PROGRAM_MB;
 }
 
+/**
+ * Returns the largest quota that an existing volume can hold. It does without the third copy of the database, so the
+ * member can still be defragmented or receive a snapshot.
+ */
+export function largestQuotaBytes(disks: DiskOptions, holdsProgram: boolean): number {
+  const roomMb = disks.diskMb - besideDatabaseMb(disks) - (holdsProgram ? PROGRAM_MB : 0);
+  return Math.floor(roomMb / (DATABASE_COPIES - 1)) * MIB;
+}
+
 export function diskAndMemoryRules(options: SchedulerOptions): readonly Rule[] {
   const { quotaBytes, diskMb, walDiskMb, memMb, storage, diskType } = options;
   const diskMbMin = neededDiskMb(walDiskMb, quotaBytes);

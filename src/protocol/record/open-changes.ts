@@ -91,6 +91,8 @@ export const rolloutSchema = z.strictObject({
       seat: z.string().min(1),
       /** The time spent waiting for this member to finish updating. */
       waitedMs: z.number().min(0),
+      /** The active alarms that the step has already seen. Absent if there are none. Any other stops the rollout. */
+      alarms: z.array(z.enum(['NOSPACE', 'CORRUPT'])).optional(),
     })
     .nullable(),
   /** Seats that need more resources than their agents have. Their members are moved to other agents. */

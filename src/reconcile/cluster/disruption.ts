@@ -8,6 +8,7 @@ import { cannotStart } from '../members/failing-launches.ts';
 import { handOver, stepDown } from '../members/handover.ts';
 import { hasCaughtUp, isDefragmented, type Membership, memberOf } from '../members/membership.ts';
 import { scanningSeatOf } from '../members/scans.ts';
+import { hasTimedOut as hasBeenAwayTooLong } from '../members/timeouts.ts';
 import {
   BUSY_WAKE_MS,
   block,
@@ -25,6 +26,7 @@ import { type Objection, objectionToStoppingVoter } from '../quorum.ts';
 import { isSettled } from '../tls/setups.ts';
 import { changeSetup } from '../tls/wanted-state.ts';
 import { applySetup } from './tls-restart.ts';
+import { isInService, isMoving, waitsForRoom } from './waiting-moves.ts';
 
 /*
  * A disruption is a planned stop, restart or defragmentation of a member. Only one member is disrupted at a time, and
@@ -42,7 +44,8 @@ export function conflictingOperation(pass: Pass, seat: DraftSeat): Objection {
   if (pass.record.epoch.phase !== 'formed') return 'the cluster has not formed yet';
   const change = changeInProgress(pass);
   if (change !== null) return change;
-  if (seat.lost !== null) return `${seat.slot} is being replaced: ${seat.lost.message}`;
+  if (seat.lost !== null && !isInService(pass, seat))
+    return `${seat.slot} is being replaced: ${seat.lost.message}`;
   return seat.data?.started === true ? null : `${seat.slot} has not started etcd yet`;
 }
 
@@ -122,7 +125,7 @@ export function continueDisruption(pass: Pass, membership: Membership | null): v
   if (disruption === null) return;
   const seat = seatById(pass, disruption.seat);
   // Cancel the disruption. If the member's task was already killed, `keepMembersRunning` takes care of the relaunch.
-  if (seat === undefined || seat.lost !== null || pass.record.epoch.phase !== 'formed') {
+  if (seat === undefined || isOvertaken(pass, disruption, seat) || pass.record.epoch.phase !== 'formed') {
     pass.record.disruption = null;
     return;
   }
@@ -146,6 +149,16 @@ export function continueDisruption(pass: Pass, membership: Membership | null): v
     if (disruption.kind === 'defragment') defragment(pass, membership, disruption, seat);
     else stopMember(pass, membership, disruption, seat);
   } else if (isBack(pass, membership, seat)) pass.record.disruption = null;
+}
+
+/** Whether the member's replacement makes its disruption pointless. */
+function isOvertaken(pass: Pass, { begun }: Disruption, seat: DraftSeat): boolean {
+  if (seat.lost === null) return false;
+  if (waitsForRoom(pass.record, seat))
+    return hasBeenAwayTooLong(pass, seat) || pass.seen.mesos.agentsGone.has(seat.agentId);
+
+  // A member that is about to stop would otherwise count as healthy.
+  return !(begun && isMoving(seat) && freshStatus(pass, seat)?.phase === 'running');
 }
 
 /** Returns the reason why it is unsafe to pause the seat's member, or `null` if it is safe (invariant S9). */

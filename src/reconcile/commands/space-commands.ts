@@ -1,6 +1,7 @@
 import { command, type Message, sentences } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { riskToQuorum } from '../cluster/disruption.ts';
+import { isInService } from '../cluster/waiting-moves.ts';
 import {
   type AppliedCommand,
   already,
@@ -67,7 +68,9 @@ function defragment(
     slot === null &&
     space?.relief != null &&
     membership?.witnesses.every((one) => one.seat !== seat) === true;
-  const seats = pass.record.seats.filter((seat) => isSelected(membership, seat, slot) && !isSkipped(seat));
+  const seats = pass.record.seats.filter(
+    (seat) => isSelected(pass, membership, seat, slot) && !isSkipped(seat),
+  );
   if (seats.length === 0)
     return reject(slot === null ? 'the cluster has no members' : `${slot} has no member`);
   const round = space?.round ?? null;
@@ -110,8 +113,13 @@ function defragment(
   return done(`defragmenting ${slots.join(', ')} (one at a time, leader last)`);
 }
 
-function isSelected(membership: Membership | null, seat: DraftSeat, slot: string | null): boolean {
-  if (seat.lost !== null || seat.data?.started !== true || (slot !== null && seat.slot !== slot))
+function isSelected(
+  pass: Pass,
+  membership: Membership | null,
+  seat: DraftSeat,
+  slot: string | null,
+): boolean {
+  if (!isInService(pass, seat) || seat.data?.started !== true || (slot !== null && seat.slot !== slot))
     return false;
   return membership === null || memberOf(membership, seat)?.isLearner === false;
 }

@@ -2,6 +2,7 @@ import { DAY_MS } from '../../base/duration.ts';
 import { sentences } from '../../base/message.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
 import { objectionToDisruption, openDisruption, withdrawDisruption } from '../cluster/disruption.ts';
+import { isInService } from '../cluster/waiting-moves.ts';
 import { leaderLast, type Membership } from '../members/membership.ts';
 import {
   BUSY_WAKE_MS,
@@ -75,10 +76,10 @@ function wasDone(pass: Pass, roundId: string, seat: DraftSeat): boolean {
   return !isOpen && pass.seen.members.get(seat.id)?.status?.space.defragmented === runOf(roundId, seat);
 }
 
-/** Returns the seats of the given slots, except seats that are abandoned or have no member. */
+/** Returns the seats of the given slots, except seats that are being replaced or have no member. */
 function seatsWithMember(pass: Pass, slots: readonly string[]): DraftSeat[] {
   return pass.record.seats.filter(
-    (seat) => slots.includes(seat.slot) && seat.lost === null && seat.data?.started === true,
+    (seat) => slots.includes(seat.slot) && isInService(pass, seat) && seat.data?.started === true,
   );
 }
 

@@ -3,6 +3,7 @@ import { compareUint64 } from '../../protocol/identifiers.ts';
 import { extraScanMs } from '../../protocol/long-scans.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
 import { riskToQuorum } from '../cluster/disruption.ts';
+import { isInService } from '../cluster/waiting-moves.ts';
 import { alarmsOf, type Membership } from '../members/membership.ts';
 import { BUSY_WAKE_MS, block, order, type Pass, wakeWithin } from '../pass.ts';
 import { ARCHIVE_MS_MAX, compactTo, heldRevisionOf } from './compaction.ts';
@@ -113,7 +114,7 @@ function relieveNoSpace(pass: Pass, membership: Membership, space: DraftSpace): 
     case 'settled': {
       // Find databases that are still fragmented, for example because a member was down during defragmentation.
       const left = usages.filter((usage) => isLarge(usage) && isFragmented(usage));
-      const available = left.filter(({ witness }) => witness.seat.lost === null);
+      const available = left.filter(({ witness }) => isInService(pass, witness.seat));
       if (available.length > 0 && relief.rounds < ROUNDS_MAX) beginRound(pass, space, available);
       // A fragmented database is on an abandoned seat. Keep the alarm active until the member returns or is replaced.
       else if (available.length < left.length) blockNoSpace(pass, membership, EXHAUSTED);

@@ -5,6 +5,7 @@ import { isWithin } from '../../protocol/options/daily-window.ts';
 import type { Membership } from '../members/membership.ts';
 import { block, objectionToOrder, type Pass } from '../pass.ts';
 import { isEveryVoterHealthy, type Objection } from '../quorum.ts';
+import { activeStepOf } from '../updates/update-steps.ts';
 import { BY_SCHEDULER, type DraftSpace, dropRound, newRound, REST_MS_MAX } from './rounds.ts';
 import { type DbUsage, usagesOf } from './usage.ts';
 
@@ -20,7 +21,7 @@ export function defragmentAtThreshold(pass: Pass, membership: Membership, space:
   const { record, seen } = pass;
   const { freeShare = 0, window = null } = pass.spec.defragment ?? {};
   const hasOtherWork =
-    membership.contact.probe.alarms.length > 0 || record.intent !== null || record.rollout?.step != null;
+    membership.contact.probe.alarms.length > 0 || record.intent !== null || activeStepOf(record) !== null;
   if (freeShare === 0 || hasOtherWork || (window !== null && !isWithin(window, seen.wallMs))) {
     dropRound(pass, space, REASON);
     return;

@@ -5,6 +5,7 @@ import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { holdersOf } from '../../protocol/tls/issued.ts';
 import { servesTls, type TrustedAuthority, withoutMarks } from '../../protocol/tls/member-tls.ts';
 import { timesOf } from '../clocks.ts';
+import { isInService } from '../cluster/waiting-moves.ts';
 import type { Spec } from '../observation.ts';
 import { type Draft, type Facts, freshStatus, type Pass, wakeWithin } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
@@ -114,7 +115,7 @@ export function faultOf({ spec }: Pick<Pass, 'spec'>, tls: TlsRecord): string | 
 /** A member that is being replaced is not restarted, but the quorum may rest on it as long as it runs. */
 function leavingMember(facts: Facts): Seat | undefined {
   return facts.record.seats.find(
-    (seat) => seat.lost !== null && freshStatus(facts, seat)?.phase === 'running',
+    (seat) => !isInService(facts, seat) && freshStatus(facts, seat)?.phase === 'running',
   );
 }
 

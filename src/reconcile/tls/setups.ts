@@ -11,6 +11,7 @@ import {
   TRUSTED_MAX,
 } from '../../protocol/tls/member-tls.ts';
 import { timesOf } from '../clocks.ts';
+import { isInService } from '../cluster/waiting-moves.ts';
 import type { MemberList } from '../decision.ts';
 import { type Facts, freshStatus } from '../pass.ts';
 
@@ -55,7 +56,7 @@ export function isBound({ record }: Pick<Facts, 'record'>, { id, data }: Seat): 
 /** The seats that the rounds go through. */
 export function boundSeats<S extends Seat>(facts: Facts & { record: { seats: readonly S[] } }): S[] {
   const seats: readonly S[] = facts.record.seats;
-  return seats.filter((seat) => seat.lost === null && isBound(facts, seat));
+  return seats.filter((seat) => isInService(facts, seat) && isBound(facts, seat));
 }
 
 /** The stage of the members that are furthest from the goal. A new member starts there, and can talk to everyone. */

@@ -1,5 +1,6 @@
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { waitsForRoom } from '../cluster/waiting-moves.ts';
 import { cannotStart, forgiveLaunches } from '../members/failing-launches.ts';
 import { isMemoryKill } from '../members/memory-kills.ts';
 import { servesClients } from '../members/name-tasks.ts';
@@ -16,6 +17,8 @@ import {
 } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { isSameOptions, type Run } from '../versions/artifacts.ts';
+import { optionsOn } from './quotas.ts';
+import { objectionToNewQuota } from './update-objections.ts';
 import { differenceOf, forcedStep } from './update-target.ts';
 
 /*
@@ -49,7 +52,8 @@ export function curedRunOf(pass: Pass, seat: DraftSeat): Run | null {
   // A task that has merely ended gets only what an update would bring it later.
   const isUpdating = disruption?.kind === 'update' && disruption.seat === seat.id;
   const mayBeEarly = seat.taskEnd?.standing === 'ended' && rollout?.canary === 'none' && !isUpdating;
-  return mayBeEarly ? missingRunOf(pass, seat, isUnproven) : null;
+  if (!mayBeEarly || objectionToNewQuota(pass, pass.spec) !== null) return null;
+  return missingRunOf(pass, seat, isUnproven);
 }
 
 function nextCure(pass: Pass, seat: DraftSeat): Cure | undefined {
@@ -127,8 +131,10 @@ function works(pass: Pass, seat: DraftSeat): boolean {
 }
 
 /** Returns the other members that have, or are about to get, the options or the smaller resources that the seat lacks. */
-function holdersOf({ record, spec, wants }: Pass, seat: DraftSeat): readonly DraftSeat[] {
-  const hasOptions = ({ pinned }: Run): boolean => isSameOptions(pinned.etcd, spec.etcd);
+function holdersOf(pass: Pass, seat: DraftSeat): readonly DraftSeat[] {
+  const { record, spec, wants } = pass;
+  const hasOptions = ({ pinned, resources }: Run): boolean =>
+    isSameOptions(pinned.etcd, curedOptionsOf(pass, { ...seat, pinned, resources }));
   const isSmall = ({ resources: { cpus, memMb } }: Run): boolean =>
     cpus <= spec.resources.cpus && memMb <= spec.resources.memMb;
   return record.seats.filter((other) => {
@@ -137,7 +143,8 @@ function holdersOf({ record, spec, wants }: Pass, seat: DraftSeat): readonly Dra
       next?.kind === 'relaunch' ? { pinned: next.run, resources: next.resources ?? other.resources } : other;
     const has = (holds: (run: Run) => boolean): boolean =>
       !holds(seat) && (holds(run) || record.cures?.[other.id]?.task === other.task);
-    return other !== seat && other.lost === null && (has(hasOptions) || has(isSmall));
+    const isMember = other.lost === null || waitsForRoom(record, other);
+    return other !== seat && isMember && (has(hasOptions) || has(isSmall));
   });
 }
 
@@ -151,9 +158,15 @@ function missingRunOf(pass: Pass, seat: DraftSeat, isSuspect: Suspicion): Run | 
   const amountOf = (name: 'cpus' | 'memMb'): number =>
     Math.max(spec.resources[name], onlyGrows ? seat.resources[name] : 0);
   const resources = { ...seat.resources, cpus: amountOf('cpus'), memMb: amountOf('memMb') };
-  const pinned = onlyGrows ? seat.pinned : { ...seat.pinned, etcd: spec.etcd };
+  const pinned = onlyGrows ? seat.pinned : { ...seat.pinned, etcd: curedOptionsOf(pass, seat) };
   const { options, share } = differenceOf(seat, { ...pinned, resources });
   return options || share ? { pinned, resources } : null;
+}
+
+/** A smaller quota cures nothing, and may stop all writes. Only a rollout brings it, after a look at the data (rule H13). */
+function curedOptionsOf({ spec }: Pass, seat: DraftSeat): Run['pinned']['etcd'] {
+  const options = optionsOn(seat, spec);
+  return { ...options, quotaBytes: Math.max(options.quotaBytes, seat.pinned.etcd.quotaBytes) };
 }
 
 /**
@@ -167,5 +180,5 @@ function isInDoubt(pass: Pass): boolean {
   const tried =
     disruption?.kind === 'update' && disruption.begun ? seatById(pass, disruption.seat) : undefined;
   if (tried === undefined || evidenceOf(pass, tried.task)?.kind === 'unreachable') return false;
-  return tried.task === disruption?.task || isSameOptions(tried.pinned.etcd, pass.spec.etcd);
+  return tried.task === disruption?.task || isSameOptions(tried.pinned.etcd, optionsOn(tried, pass.spec));
 }

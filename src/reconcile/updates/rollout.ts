@@ -2,7 +2,6 @@ import { sentences } from '../../base/message.ts';
 import { isSameArtifact, readPin } from '../../protocol/artifact-pin.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Rollout } from '../../protocol/record/open-changes.ts';
-import type { Seat } from '../../protocol/record/seat.ts';
 import {
   beginDisruption,
   conflictingOperation,
@@ -10,7 +9,9 @@ import {
   openDisruption,
   withdrawDisruption,
 } from '../cluster/disruption.ts';
-import { abandonSeat, reinstateSeat } from '../losses.ts';
+import { objectionToMove } from '../cluster/maintenance.ts';
+import { isBeingReplaced } from '../cluster/waiting-moves.ts';
+import { reinstateSeat } from '../losses.ts';
 import { authenticationObstacle, hidesStatus } from '../members/etcd-authentication.ts';
 import { cannotStart, forgiveLaunches } from '../members/failing-launches.ts';
 import { isBeingRemoved, leaderLast, type Membership } from '../members/membership.ts';
@@ -27,7 +28,7 @@ import {
   wakeWithin,
 } from '../pass.ts';
 import { forgetPlan, isPaused } from '../paused-plans.ts';
-import { isEveryVoterHealthy } from '../quorum.ts';
+import { isEveryVoterHealthy, type Objection } from '../quorum.ts';
 import {
   changesMemberMinor,
   needsFullBackup,
@@ -35,7 +36,17 @@ import {
   requestFullBackup,
 } from '../versions/upgrade-backup.ts';
 import { cancelUnwantedDowngrade, prepareDowngrade, reportLeftDowngrade } from './etcd-downgrades.ts';
-import { objectionToTarget } from './update-objections.ts';
+import { objectionToNewQuota, objectionToStep } from './update-objections.ts';
+import {
+  activeStepOf,
+  gainsByRestart,
+  isMovedByUpdate,
+  isPinnedBehind,
+  lacksWhatFits,
+  moveForUpdate,
+  newStep,
+  stopAtAlarm,
+} from './update-steps.ts';
 import {
   describeUpdate,
   differenceOf,
@@ -48,7 +59,8 @@ import {
 
 /*
  * Rolls out the configured tarball, options and resources one member at a time, leader last. The entire cluster must be
- * healthy for a short time before each member is updated. The rollout stops after a failure.
+ * healthy for a short time before each member is updated. The rollout stops after a failure. Every member first gets
+ * what it can have where it is, and only then is any member moved.
  */
 
 /**
@@ -83,6 +95,8 @@ export function rollOut(pass: Pass, membership: Membership | null): void {
     reportLeftDowngrade(pass);
     return;
   }
+  stopAtAlarm(pass, rollout);
+  postponeMove(pass, rollout);
   finishStep(pass, membership, rollout);
   retryStep(pass, rollout);
   stopAtRejectedFlag(pass, rollout);
@@ -146,10 +160,21 @@ function replaceRollout(pass: Pass, before: Draft<Rollout>): void {
 export function withdrawStep(pass: Pass, { step }: Draft<Rollout>): void {
   withdrawDisruption(pass, 'update');
   const seat = step === null ? undefined : seatById(pass, step.seat);
-  if (seat?.lost?.cause === 'moved' && !isBeingRemoved(pass, seat)) reinstateSeat(seat);
+  if (seat !== undefined && isMovedByUpdate(seat) && !isBeingRemoved(pass, seat)) reinstateSeat(seat);
 }
 
 // ---- updating one member ----
+
+/** Takes back a move that waits for room, if a member has come to need a restart, or the data has outgrown the quota. */
+function postponeMove(pass: Pass, rollout: Draft<Rollout>): void {
+  if (rollout.step === null || activeStepOf(pass.record) !== null) return;
+
+  const hasRestarts = seatsLeft(pass, rollout).some((seat) => gainsByRestart(seat, rollout));
+  if (!hasRestarts && objectionToNewQuota(pass, rollout.target) === null) return;
+
+  withdrawStep(pass, rollout);
+  rollout.step = null;
+}
 
 function finishStep(pass: Pass, membership: Membership | null, rollout: Draft<Rollout>): void {
   const { step } = rollout;
@@ -162,20 +187,16 @@ function finishStep(pass: Pass, membership: Membership | null, rollout: Draft<Ro
     awaitMember(pass, rollout, seat);
     return;
   }
+  if (activeStepOf(pass.record) === null) return;
   wakeWithin(pass, BUSY_WAKE_MS);
-  if (seatsOf(pass, step.slot).some(({ lost }) => lost !== null)) return;
+  if (isBeingReplaced(pass.record, step.slot)) return;
   if (rollout.steadyMs < STEADY_MS && nextUnstartable(pass, membership, rollout) === undefined) return;
   if (seat !== undefined && differenceOf(seat, rollout.target).share && !rollout.noRoom.includes(seat.id)) {
     if (!isPinnedBehind(seat, rollout)) rollout.noRoom = [...rollout.noRoom, seat.id].slice(-32);
   }
-  const isUpdated = seatsOf(pass, step.slot).every((one) => !isBehind(one, rollout.target, rollout.scope));
+  const isUpdated = seatsOf(pass, step.slot).every((one) => !lacksWhatFits(one, rollout));
   if (isUpdated && rollout.canary === 'first') rollout.canary = 'held';
   rollout.step = null;
-}
-
-function isPinnedBehind(seat: Seat, { target, scope }: Draft<Rollout>): boolean {
-  const { artifact, options } = differenceOf(seat, target);
-  return options || (artifact && scope === 'all');
 }
 
 function ownDisruption(pass: Pass, seatId: string): Pass['record']['disruption'] {
@@ -228,7 +249,7 @@ function retryStep(pass: Pass, rollout: Draft<Rollout>): void {
   if (disruption?.kind !== 'update' || !disruption.begun || rollout.step !== null) return;
   const seat = seatById(pass, disruption.seat);
   if (seat === undefined || isPaused(pass.record, 'update')) return;
-  rollout.step = { slot: seat.slot, seat: seat.id, waitedMs: 0 };
+  rollout.step = newStep(pass.record, seat);
   if (seat.task === disruption.task || !isBehind(seat, rollout.target, rollout.scope)) return;
   if (seat.taskEnd === null && isServing(pass, seat)) return;
   forgiveLaunches(seat);
@@ -244,10 +265,11 @@ function isServing(pass: Pass, seat: DraftSeat): boolean {
 
 function beginStep(pass: Pass, membership: Membership | null, rollout: Draft<Rollout>): void {
   const unstartable = nextUnstartable(pass, membership, rollout);
-  const seat = unstartable ?? leaderLast(membership, seatsLeft(pass, rollout))[0];
+  const left = leaderLast(membership, seatsLeft(pass, rollout));
+  const seat = unstartable ?? left.find((one) => gainsByRestart(one, rollout)) ?? left[0];
   if (seat === undefined) return;
-  const objection = objectionToTarget(pass, rollout.target);
-  if (rollout.scope === 'all' && objection !== null) {
+  const objection = objectionToStep(pass, rollout, unstartable !== undefined);
+  if (objection !== null) {
     block(pass, 'update-refused', null, sentences`cannot update the members: ${objection}`);
     return;
   }
@@ -271,27 +293,28 @@ function beginStep(pass: Pass, membership: Membership | null, rollout: Draft<Rol
     requestFullBackup(pass, rollout, seat);
     return;
   }
+  const needsMove = !gainsByRestart(seat, rollout);
   const obstacle =
     prepareDowngrade(pass, membership, seat, etcdIn(rollout)) ??
-    (needsMove(seat, rollout) ? authenticationObstacle(pass) : null) ??
+    (needsMove ? obstacleToMove(pass, membership) : null) ??
     (rollout.forced ? conflictingOperation(pass, seat) : objectionToDisruption(pass, membership, seat));
   if (obstacle !== null) {
     block(pass, 'update-waits', seat.slot, sentences`cannot update this member yet: ${obstacle}`);
     return;
   }
   recordFullBackup(pass, rollout, seat);
-  rollout.step = { slot: seat.slot, seat: seat.id, waitedMs: 0 };
-  if (needsMove(seat, rollout)) {
-    abandonSeat(seat, {
-      cause: 'moved',
-      message: `the member cannot be updated in place on ${seat.hostname}`,
-    });
-  } else openUpdate(pass, rollout, seat);
+  rollout.step = newStep(pass.record, seat);
+  if (needsMove) moveForUpdate(seat);
+  else openUpdate(pass, rollout, seat);
+}
+
+function obstacleToMove(pass: Pass, membership: Membership | null): Objection {
+  return authenticationObstacle(pass) ?? (membership && objectionToMove(pass, membership));
 }
 
 /** Updates a crash-looping member immediately. The update replaces any other disruption planned for the member. */
 function updateUnstartable(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): void {
-  rollout.step = { slot: seat.slot, seat: seat.id, waitedMs: 0 };
+  rollout.step = newStep(pass.record, seat);
   openUpdate(pass, rollout, seat);
   beginDisruption(pass);
 }
@@ -333,23 +356,19 @@ function nextUnstartable(
   );
 }
 
-/** Whether the cluster is at full size, all members are healthy, and no change is in progress. */
+/** Whether all members are healthy, and no change is in progress. A move or a scale-up may be waiting for room. */
 function isClusterHealthy(pass: Pass, membership: Membership | null): boolean {
   const { intent, disruption, seats, size } = pass.record;
   if (membership === null || intent !== null || disruption !== null) return false;
   const { voters } = membership.set;
+  const kept = seats.filter(({ lost }) => lost === null);
   return (
-    seats.every((seat) => seat.lost === null && seat.taskEnd === null && seat.paused === null) &&
-    voters.size >= size &&
+    !seats.some(({ slot }) => isBeingReplaced(pass.record, slot)) &&
+    kept.every(({ taskEnd, paused }) => taskEnd === null && paused === null) &&
+    voters.size >= Math.min(size, new Set(seats.map(({ slot }) => slot)).size) &&
     membership.members.length === voters.size &&
     isEveryVoterHealthy(membership.set)
   );
-}
-
-/** Whether the update requires a new seat. Always true with sandbox storage, where a restart destroys the data. */
-function needsMove(seat: DraftSeat, rollout: Draft<Rollout>): boolean {
-  const { disk } = differenceOf(seat, rollout.target);
-  return seat.storage === 'sandbox' || disk || rollout.noRoom.includes(seat.id);
 }
 
 function closeRollout(pass: Pass, rollout: Draft<Rollout>): void {

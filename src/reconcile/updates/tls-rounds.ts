@@ -8,6 +8,7 @@ import {
   openDisruption,
   riskToQuorum,
 } from '../cluster/disruption.ts';
+import { isInService } from '../cluster/waiting-moves.ts';
 import { whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
@@ -45,6 +46,7 @@ import {
   setupOf,
 } from '../tls/setups.ts';
 import { changeSetup, forgetTls } from '../tls/wanted-state.ts';
+import { activeStepOf } from './update-steps.ts';
 
 /* The `tls` plan restarts the members one at a time, leader last, until all have the wanted setup. */
 
@@ -192,12 +194,13 @@ function restart(pass: Pass, membership: Membership | null, change: Change, { se
 
 /** Checks the conditions that `--force` cannot override. */
 function objectionToSetup(pass: Pass, seat: DraftSeat, setup: TlsSetup): Objection {
-  const { seats, rollout, tls } = pass.record;
+  const { seats, tls } = pass.record;
+  const step = activeStepOf(pass.record);
   if (freshStatus(pass, seat) === null) return `the supervisor of ${seat.slot} is not responding`;
   if (seat.paused !== null) return `${seat.slot} is paused`;
-  if (rollout?.step != null) return `${rollout.step.slot} is being updated`;
+  if (step !== null) return `${step.slot} is being updated`;
   if (setup.stage === stageOf(seat)) return null;
-  const away = seats.find((one) => one.lost !== null || freshStatus(pass, one) === null);
+  const away = seats.find((one) => !isInService(pass, one) || freshStatus(pass, one) === null);
   if (away !== undefined) return `waiting for ${away.slot} to return or to be replaced`;
   const old = seats.filter((one) => freshStatus(pass, one)?.tls === undefined).map(({ slot }) => slot);
   if (old.length > 0 && setup.stage !== 'open')

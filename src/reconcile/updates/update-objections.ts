@@ -1,14 +1,45 @@
-import { type Message, sentences } from '../../base/message.ts';
+import { type Message, option, sentences } from '../../base/message.ts';
 import { isSameArtifact, readPin } from '../../protocol/artifact-pin.ts';
 import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
-import type { Target } from '../../protocol/record/open-changes.ts';
-import { clusterVersionOf, etcdVersionOf } from '../members/membership.ts';
+import type { Rollout, Target } from '../../protocol/record/open-changes.ts';
+import { clusterVersionOf, etcdVersionOf, witnessesOf } from '../members/membership.ts';
 import type { Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { objectionToVersion } from '../versions/etcd-upgrades.ts';
+import { type Database, isLowered, objectionToQuota } from './quotas.ts';
 
-/** Returns why the members cannot be updated to the target tarball, or `null` if the update is allowed. */
+/** Returns why the members cannot be updated to the target, or `null` if the update is allowed. */
 export function objectionToTarget(pass: Pass, target: Target): Message | null {
+  return objectionToTarball(pass, target) ?? objectionToNewQuota(pass, target);
+}
+
+/** @param isUrgent whether the step is for a member that cannot start, and so does not wait for a healthy cluster */
+export function objectionToStep(pass: Pass, { target, scope }: Rollout, isUrgent: boolean): Message | null {
+  const isBlind = isUrgent && witnessesOf(pass).length === 0;
+  if (isBlind && isLowered(databasesOf(pass), target.etcd.quotaBytes))
+    return sentences`no member can tell whether the data fits the smaller quota. Until one runs, put ${option('--quota-backend-bytes')} back`;
+
+  return scope === 'all' ? objectionToTarget(pass, target) : objectionToNewQuota(pass, target);
+}
+
+export function objectionToNewQuota(pass: Pass, { etcd }: Pick<Target, 'etcd'>): Message | null {
+  const refusal = objectionToQuota(databasesOf(pass), etcd.quotaBytes);
+  return refusal && sentences`${refusal.problem}. ${refusal.advice}`;
+}
+
+function databasesOf(pass: Pass): readonly Database[] {
+  const witnesses = witnessesOf(pass);
+  return pass.record.seats.map(({ id, pinned }) => {
+    const probe = witnesses.find(({ seat }) => seat.id === id)?.probe;
+    return {
+      quotaBytes: pinned.etcd.quotaBytes,
+      dbSizeBytes: probe?.dbSizeBytes ?? null,
+      dbSizeInUseBytes: probe?.dbSizeInUseBytes ?? null,
+    };
+  });
+}
+
+function objectionToTarball(pass: Pass, target: Target): Message | null {
   const { etcd } = readPin(target.artifact);
   for (const seat of pass.record.seats) {
     if (seat.lost !== null || isSameArtifact(seat.pinned.artifact, target.artifact)) continue;

@@ -2,9 +2,11 @@ import { describeArtifact, isSameArtifact } from '../../protocol/artifact-pin.ts
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Rollout, Target } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import { waitsForRoom } from '../cluster/waiting-moves.ts';
 import type { Spec } from '../observation.ts';
 import { type Pass, slotsOf, viewOf } from '../pass.ts';
 import { isSameOptions } from '../versions/artifacts.ts';
+import { optionsOn } from './quotas.ts';
 
 /* Compares seats with the configured tarball, etcd options and resources. */
 
@@ -16,6 +18,7 @@ export function targetOf({ artifact, etcd, resources }: Spec): Target {
 
 export interface Difference {
   readonly artifact: boolean;
+  /** Whether the member lacks options that it can have on this seat. */
   readonly options: boolean;
   /** Whether the seat's CPUs or memory differ from the target. The seat can be resized if its agent has room. */
   readonly share: boolean;
@@ -27,7 +30,7 @@ export function differenceOf(seat: Seat, target: Target): Difference {
   const { cpus, memMb, diskMb } = target.resources;
   return {
     artifact: !isSameArtifact(seat.pinned.artifact, target.artifact),
-    options: !isSameOptions(target.etcd, seat.pinned.etcd),
+    options: !isSameOptions(optionsOn(seat, target), seat.pinned.etcd),
     share: !isSameAmount(seat.resources.cpus, cpus) || !isSameAmount(seat.resources.memMb, memMb),
     disk: seat.resources.diskMb < diskMb && !isSameAmount(seat.resources.diskMb, diskMb),
   };
@@ -46,7 +49,10 @@ export function isBehind(seat: Seat, target: Target, scope: RolloutScope): boole
 export function seatsToUpdate(record: ClusterRecord, target: Target, scope: RolloutScope): readonly Seat[] {
   const slots = slotsOf(record);
   return record.seats.filter(
-    (seat) => slots.includes(seat.slot) && seat.lost === null && isBehind(seat, target, scope),
+    (seat) =>
+      slots.includes(seat.slot) &&
+      (seat.lost === null || waitsForRoom(record, seat)) &&
+      isBehind(seat, target, scope),
   );
 }
 

@@ -14,6 +14,7 @@ import type { Pinned } from '../decision.ts';
 import { lacksArtifact } from '../members/failing-launches.ts';
 import { clusterVersionOf } from '../members/membership.ts';
 import { type Draft, type DraftSeat, freshStatus, type Pass, seatsOf } from '../pass.ts';
+import { optionsOn } from '../updates/quotas.ts';
 import { changesMinor, objectionToVersion } from './etcd-upgrades.ts';
 import { needsFullBackup, objectionToSubstitute } from './upgrade-backup.ts';
 
@@ -135,7 +136,7 @@ export function runOfRestartedMember(pass: Pass, seat: DraftSeat): Run | null {
   if (rollout === null || rollout.failed !== null) return null;
   if (disruption?.kind !== 'update' || disruption.seat !== seat.id || disruption.task !== seat.task)
     return null;
-  return updatedRun(pass, rollout, seat);
+  return updatedRun(pass, rollout, seat, optionsOn(seat, rollout.target));
 }
 
 /** If the rollout is moving the slot's member, returns the new version and resources. Otherwise, returns `null`. */
@@ -143,16 +144,16 @@ export function runOfMovedMember(pass: Pass, slot: string): Run | null {
   const { rollout } = pass.record;
   const old = pass.record.seats.find((seat) => seat.slot === slot && seat.lost?.cause === 'moved');
   if (rollout === null || old === undefined || rollout.step?.seat !== old.id) return null;
-  return updatedRun(pass, rollout, old);
+  return updatedRun(pass, rollout, old, rollout.target.etcd);
 }
 
-function updatedRun(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): Run {
+function updatedRun(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat, etcd: Pinned['etcd']): Run {
   const { target, scope } = rollout;
   const { cpus, memMb } = target.resources;
   // Keep the old tarball until the pre-upgrade full backup exists, even if the member is already restarting.
   const bringsArtifact = scope === 'all' && !needsFullBackup(pass, rollout, seat);
   return {
-    pinned: { artifact: bringsArtifact ? target.artifact : seat.pinned.artifact, etcd: target.etcd },
+    pinned: { artifact: bringsArtifact ? target.artifact : seat.pinned.artifact, etcd },
     resources: { cpus, memMb, diskMb: seat.resources.diskMb },
   };
 }
