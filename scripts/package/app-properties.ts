@@ -10,7 +10,7 @@ export const APP_PROPERTIES: Properties = {
   'archive.directory': {
     description:
       'Absolute path of a directory for backups, as an alternative to archive.s3_url. It must be on a network ' +
-      'file system that is mounted wherever the scheduler can run, and service.user must be able to write to it.',
+      "file system that is mounted wherever the scheduler can run, and the scheduler's user must be able to write to it.",
     ...HOST_DIRECTORY,
   },
   'archive.copy_directory': {
@@ -58,6 +58,12 @@ export const APP_PROPERTIES: Properties = {
   'scheduler.image': {
     description: 'Container image of the scheduler. Default: the image that the package was built for.',
     ...OPTIONS.artifactImage.kind.schema,
+  },
+  'scheduler.user': {
+    description:
+      'User that the scheduler runs as, and that owns its keys on the agents. A delivery of the keys creates it. ' +
+      'Default: service.user.',
+    ...OPTIONS.user.kind.schema,
   },
   'scheduler.standby': {
     description: 'Run a second scheduler on another agent. It takes over if the active scheduler fails.',

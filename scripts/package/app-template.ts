@@ -5,7 +5,7 @@ import {
   secretName,
   setting,
 } from './app-environment.ts';
-import { type OptionalItem, optionalItems, unless, value, when } from './mustache-tags.ts';
+import { type OptionalItem, optionalItems, unless, value, valueOr, when } from './mustache-tags.ts';
 import { CURRENT_PROPERTIES } from './properties.ts';
 
 const SECRET_KEYS = Object.keys(CURRENT_PROPERTIES).filter((key) => key.endsWith('_secret'));
@@ -43,7 +43,7 @@ export function appTemplate(): string {
   return `{
   "id": "${name}",
   "args": ["scheduler"],
-  "user": "${setting('service.user')}",
+  "user": "${valueOr('scheduler.user', setting('service.user'))}",
   "cpus": ${setting('scheduler.cpus')},
   "mem": ${setting('scheduler.mem')},
   "instances": ${when('scheduler.standby', '2')}${unless('scheduler.standby', '1')},

@@ -43,7 +43,8 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
   user: {
     key: 'service.user',
     property: {
-      description: 'User that the scheduler and the members run as. It must exist on the agents.',
+      description:
+        'User that the members run as, and the scheduler unless scheduler.user is set. It must exist on the agents.',
       default: 'nobody',
     },
   },

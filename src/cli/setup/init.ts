@@ -6,9 +6,9 @@ import { describeError } from '../../base/errors.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import type { CheckLine } from '../../install/check/check-line.ts';
 import { checkSetup } from '../../install/check/check-setup.ts';
+import { deliveryLines } from '../../install/keys/instruction.ts';
 import { CLIENTS, DCOS_MASTER, type Facts, PLATFORMS } from '../../install/setup/choices.ts';
 import { assertFitsPackage } from '../../install/setup/dcos.ts';
-import { copyLinesOf } from '../../install/setup/marathon.ts';
 import { assertUnused, createDirectory } from '../../install/setup/new-directory.ts';
 import { describeAccess, type ProxyAccess, proxyAddressesOf } from '../../install/setup/proxy-access.ts';
 import { gapsOf, ownFileKeysOf, type Setup, SetupError } from '../../install/setup/setup.ts';
@@ -98,7 +98,7 @@ async function init(command: Command): Promise<void> {
     if (flags.runWith.startsWith('dcos')) await assertFitsPackage(draft);
     if (flags.check) await check(draft, flags);
   });
-  for (const line of nextSteps(setup, flags)) printLine(line);
+  for (const line of await nextSteps(setup, flags)) printLine(line);
 }
 
 /** Asks nothing if the command line is complete, so that it does the same in a terminal as in a script. */
@@ -193,7 +193,7 @@ async function check(setup: Setup, { runWith }: Facts): Promise<void> {
   });
 }
 
-function nextSteps(setup: Setup, flags: Flags): readonly string[] {
+async function nextSteps(setup: Setup, flags: Flags): Promise<readonly string[]> {
   const { runWith } = flags;
   const { directory, options } = setup;
   const sudo = runWith === 'systemd' && process.getuid?.() !== 0 ? ['sudo'] : [];
@@ -202,8 +202,8 @@ function nextSteps(setup: Setup, flags: Flags): readonly string[] {
     '',
     `Wrote ${directory}. Keep a copy outside this site: without it, the backups cannot be read.`,
     ...gapsOf(setup),
-    ...(runWith === 'marathon' || runWith === 'dcos' ? copyLinesOf(setup) : []),
-    ...directoriesIn(runWith === 'systemd' ? {} : options).map(
+    ...(runWith === 'systemd' ? [] : await deliveryLines(setup)),
+    ...directoriesIn(runWith === 'dcos-secret-store' ? options : {}).map(
       (place) => `On the scheduler’s agents, the user ${options.user} must be able to write to ${place}.`,
     ),
     ...((options.secretFile ?? options.serviceAccount) === null ? [] : [proxyLoginNote(runWith)]),

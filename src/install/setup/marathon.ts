@@ -1,23 +1,16 @@
+import { deliverCommand } from '../../protocol/delivered-keys.ts';
 import { directoriesIn, isValues, type Values, valuesOf } from '../../protocol/options/directory-options.ts';
-import { isProgramOption } from '../../protocol/options/option-groups.ts';
-import { ENVIRONMENT_PREFIX, optionSpec, variableOf } from '../../protocol/options/options.ts';
-import { agentCopyLines } from './agent-copy.ts';
-import { movedTo, ownFileKeysOf, type Setup } from './setup.ts';
+import { ENVIRONMENT_PREFIX, variableOf } from '../../protocol/options/options.ts';
+import { ownUserOf } from '../keys/users.ts';
+import { movedTo, type Setup } from './setup.ts';
 import { serviceOf } from './systemd.ts';
 
 /** Where the agents keep the files. It is mounted outside the sandbox, which an agent serves to others. */
 export const agentFolderOf = ({ options }: Setup): string =>
   `/etc/${serviceOf('scheduler', options.frameworkName)}`;
 
-export function copyLinesOf(setup: Setup, to: string = agentFolderOf(setup)): readonly string[] {
-  const { directory: from, files, options } = setup;
-  const programs = ownFileKeysOf(setup)
-    .filter((key) => isProgramOption(optionSpec(key).name))
-    .flatMap((key) => files[key] ?? []);
-  const names = [...new Set(Object.values(files))];
-  return agentCopyLines('the scheduler', [
-    { from, to, user: options.user ?? 'root', names, programs, identity: files['orderKeyFile'] },
-  ]);
+export function copyLinesOf({ directory }: Setup, _folder: string): readonly string[] {
+  return [`Deliver the keys to the agents: ${deliverCommand(directory)}`];
 }
 
 /** Returns the object below a key, or an empty one. */
@@ -28,13 +21,13 @@ export function partOf(values: Values, key: string): Values {
 
 /** @param stored the app so far. Its fields are kept, except for the scheduler's options. */
 export function marathonAppOf(setup: Setup, stored: Values = {}): Values {
-  const { frameworkName, user } = setup.options;
+  const { frameworkName } = setup.options;
   const folder = agentFolderOf(setup);
   const variables = Object.entries(partOf(stored, 'env'));
   const options = Object.entries(valuesOf({ stateDir: 'state', ...movedTo(folder, setup) }));
   return {
     id: `/${serviceOf('scheduler', frameworkName).toLowerCase().replaceAll('_', '-')}`,
-    user,
+    user: ownUserOf(frameworkName),
     cpus: 0.5,
     mem: 1024,
     instances: 2,

@@ -28,6 +28,7 @@ import { makeDirectory } from '../../runtime/machine/make-directory.ts';
 import { readSecretText } from '../../runtime/machine/secret-file.ts';
 import { unlessAbsent } from '../../runtime/machine/unless-absent.ts';
 import { listenUrlOf } from '../../runtime/proxy/client-listeners.ts';
+import { ownUserOf } from '../keys/users.ts';
 import { type Facts, withChoices } from './choices.ts';
 import { DCOS_FILE, packageOptionsOf } from './dcos.ts';
 import { agentFolderOf, marathonAppOf } from './marathon.ts';
@@ -182,7 +183,8 @@ async function schedulerFiles(setup: Setup, { runWith }: Facts): Promise<Files> 
   const service = serviceOf('scheduler', setup.options.frameworkName);
   if (runWith === 'systemd') return { [`${service}.service`]: unitOf(await schedulerUnitOf(setup.options)) };
   if (runWith === 'marathon') return { [MARATHON_FILE]: jsonText(marathonAppOf(setup)) };
-  const scheduler = { standby: true, ...(runWith === 'dcos' && { secrets_directory: agentFolderOf(setup) }) };
+  const onAgents = { secrets_directory: agentFolderOf(setup), user: ownUserOf(setup.options.frameworkName) };
+  const scheduler = { standby: true, ...(runWith === 'dcos' && onAgents) };
   return { [DCOS_FILE]: jsonText(await packageOptionsOf(setup, { scheduler })) };
 }
 

@@ -1,6 +1,7 @@
 import { formatDuration, MINUTE_MS } from '../../base/duration.ts';
 import type { Clock } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
+import { DELIVERY_ADVICE, MISSING_PATH, NO_SUCH_USER } from '../../protocol/delivered-keys.ts';
 import { exitStatusIn, TASK_EXIT } from '../../protocol/task-exit.ts';
 import { failureOf } from '../../runtime/dcos/absent-scheduler.ts';
 import { explainSchedulerExit } from '../../runtime/exit-code.ts';
@@ -125,10 +126,10 @@ function describeDelay(deployment: Deployment, nowMs: number, { queueAdvice }: L
 
 /** How Mesos words the end of a task whose container never came up. */
 const LAUNCH_FAILURE = /^Failed to (launch|create executor)|^Executor did not register/;
-const MISSING_PATH = /Path '(.+)' in HOST_PATH volume does not exist/;
 
 const DOWNLOAD_ADVICE = 'The agents must be able to download the image, and each file that the app fetches.';
 const LAUNCH_ADVICE: readonly (readonly [cause: RegExp, advice: string])[] = [
+  [NO_SUCH_USER, `A delivery creates the app’s user. ${DELIVERY_ADVICE}`],
   [/Failed to fetch/i, 'The agents must be able to download each file that the app fetches.'],
   [/secret/i, 'Each secret that the app names must exist, and the app must be allowed to read it.'],
   [

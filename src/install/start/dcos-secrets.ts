@@ -8,6 +8,7 @@ import { attempt } from '../../runtime/machine/run-program.ts';
 import { secretOf } from '../setup/dcos.ts';
 import { ownFileKeysOf, SetupError } from '../setup/setup.ts';
 import type { Difference, Service, Step, Wanted } from './platform.ts';
+import { say } from './programs.ts';
 import { commandStep } from './steps.ts';
 
 const SECRETS = ['dcos', 'security', 'secrets'];
@@ -46,6 +47,20 @@ export async function inspectSecrets(
     }
   }
   return { prepare, outdated, problems };
+}
+
+/** Stores a file unless its secret exists. Only `start` replaces one, because a restart must follow. */
+export async function createSecret(secret: string, file: string): Promise<void> {
+  const local: SecretFile = { option: '', file, content: await readFile(file, 'utf8') };
+  const { readings } = await readSecret(secret, local);
+
+  if (readings.length === 0) {
+    const step = storeStep('create', secret, local);
+    say(`+ ${step.text}`);
+    await step.run();
+  } else if (!readings.some((stored) => isSame(stored, local))) {
+    say(`warning: the secret ${secret} differs from ${file}, and was left as it is.`);
+  }
 }
 
 interface SecretFile {

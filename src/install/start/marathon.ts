@@ -8,8 +8,9 @@ import { isValues, type Values } from '../../protocol/options/directory-options.
 import { FINGERPRINT_VARIABLE } from '../../protocol/options/package-app.ts';
 import { appSchema, appsSchema } from '../../runtime/http/marathon.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
+import { inspectAgentKeys } from '../keys/start-keys.ts';
 import { schedulerUrlOf } from '../setup/command-defaults.ts';
-import { agentFolderOf, copyLinesOf, marathonAppOf, partOf } from '../setup/marathon.ts';
+import { agentFolderOf, marathonAppOf, partOf } from '../setup/marathon.ts';
 import { jsonText, type Setup, SetupError } from '../setup/setup.ts';
 import { taskUrlOf, watchApp } from './app-watch.ts';
 import { settingsOf } from './changes.ts';
@@ -84,6 +85,7 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
     });
     const { twin, notes = [] } = old === null ? await findTwinAt(base, wanted) : {};
     const former = old && installedOptionsOf({ environment: settingsOf(old['env']) });
+    const keys = await inspectAgentKeys(wanted, old && String(old['user'] ?? 'root'), null);
 
     // If Marathon finds the app unchanged after all, it keeps the version and restarts nothing.
     const replace: Step = {
@@ -108,7 +110,7 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
       twin,
       hasState: null,
       build: null,
-      copyLines: copyLinesOf(wanted),
+      copyLines: keys.copyLines,
       agentFolder: agentFolderOf(wanted),
       absentLocations: [],
       changes: changes.map(classifyAppChange),
@@ -117,10 +119,10 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
         ...problemsOf(app),
         ...(former === null ? [] : await tryMasterFromAfar(former, wanted.options, waiter)),
       ],
-      notes: [...generated.notes, ...notes],
-      prepare: [],
+      notes: [...generated.notes, ...notes, ...keys.notes],
+      prepare: keys.prepare,
       restart: isSame ? [restart] : [replace, ...generated.write],
-      tidy: isSame ? generated.write : [],
+      tidy: [...(isSame ? generated.write : []), ...keys.tidy],
       revert: [takeBack, ...generated.putBack],
       withdraw: [takeBack],
       fallback: await inspectFallback(setup.directory, installedValues, wayBackTo, waiter.clock),

@@ -3,6 +3,7 @@ import { command, joinMessages, type Message, sentences } from '../../base/messa
 import type { Clock } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { quote } from '../../base/shell-quote.ts';
+import { undeliveredAdviceFor } from '../../protocol/delivered-keys.ts';
 import { exitStatusIn } from '../../protocol/task-exit.ts';
 import { explainSchedulerExit } from '../exit-code.ts';
 import type { DcosService } from '../http/cosmos.ts';
@@ -125,6 +126,7 @@ export function failureOf(app: MarathonApp, clock: Clock): Failure | null {
     why: `its last task has ended with "${responseExcerpt(message)}", and Marathon keeps starting new ones`,
     advice: joinMessages([
       ...explainSchedulerExit(exitStatusIn(message)).map((line) => `${line}\n`),
+      ...undeliveredAdviceFor(message).map((line) => `${line}\n`),
       `For the reason, run: dcos task log --completed ${quote(taskId)} stderr\n`,
       sentences`To correct an option, run: ${command('update start --options=FILE')}`,
     ]),

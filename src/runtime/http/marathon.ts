@@ -38,6 +38,7 @@ export type MarathonTask = z.infer<typeof tasksSchema>['tasks'][number];
 export const appSchema = z.object({
   app: tasksSchema.extend({
     env: z.record(z.string(), z.unknown()).optional(),
+    user: z.string().nullish(),
     instances: z.int().default(1),
     version: z.string().optional(),
     versionInfo: z.object({ lastConfigChangeAt: z.string().optional() }).nullish(),

@@ -47,6 +47,7 @@ import { createApiFront } from './api-front.ts';
 import { openApiSecurity } from './api-security.ts';
 import { API_CONNECTIONS_MAX, type ApiServer, startApiServer } from './api-server.ts';
 import { readConfigFile } from './config-file.ts';
+import { assertKeysDelivered } from './delivered-keys.ts';
 import { fenceCommandOf, powerCheckOf } from './host-commands.ts';
 import { assertOwnKey, assertOwnState, readOwnKey } from './identity.ts';
 import { type MasterAccess, openMasterAccess } from './master-access.ts';
@@ -92,6 +93,7 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
     log.warn('option', { warning });
 
   try {
+    await assertKeysDelivered(options, inputs.environment);
     const ownKey = await readOwnKey(options.orderKeyFile, inputs.environment);
     const wrapPorts = inputs.wrapPorts ?? ((ports) => ports);
     const placed = await withFormerPath(options, inputs.environment, log, stop.signal);

@@ -1,0 +1,66 @@
+import * as z from 'zod';
+import { jsonOf } from '../../base/body.ts';
+import { responseExcerpt } from '../../base/printable-text.ts';
+import { askDcos, type DcosCluster, notLoggedIn } from '../../runtime/http/admin-router.ts';
+import { attempt } from '../../runtime/machine/run-program.ts';
+import { SetupError } from '../setup/setup.ts';
+import { say } from '../start/programs.ts';
+
+/* Finds the agents, and runs a script on them over SSH. The operator's SSH settings choose the user and the route. */
+
+export const NAME_AGENTS = 'To choose the agents, set AGENTS to their SSH addresses.';
+
+const agentsSchema = z.object({
+  slaves: z.array(
+    z.object({
+      hostname: z.string(),
+      active: z.boolean().default(true),
+      attributes: z.record(z.string(), z.unknown()).default({}),
+    }),
+  ),
+});
+
+/** Returns the agents in the variable AGENTS, or else those that DC/OS lists. Its public agents get no keys. */
+export async function findAgents(cluster: DcosCluster | null): Promise<readonly string[]> {
+  const named = process.env['AGENTS']?.match(/\S+/g);
+  if (named != null || cluster === null) return named ?? [];
+
+  const unlisted = (why: string): SetupError =>
+    new SetupError('step-failed', `DC/OS does not list its agents: ${why}`, { hint: NAME_AGENTS });
+  const request = { method: 'GET', path: '/mesos/master/slaves', headers: {} } as const;
+  const { status, text } = await askDcos(cluster, request, ({ reason }) => unlisted(reason));
+  if (status === 401) throw notLoggedIn();
+
+  const { data } = agentsSchema.safeParse(jsonOf(text));
+  if (data === undefined) throw unlisted(`status ${status}: ${responseExcerpt(text)}`);
+
+  const usable = data.slaves.filter(({ active, attributes }) => active && attributes['public_ip'] !== 'true');
+  return [...new Set(usable.map(({ hostname }) => hostname))].toSorted();
+}
+
+/** The host name in an SSH address. */
+export const hostOf = (agent: string): string => agent.slice(agent.lastIndexOf('@') + 1);
+
+export interface AgentJob {
+  readonly script: readonly string[];
+  /** A command whose output the script reads. */
+  readonly input?: string;
+  readonly timeoutMs: number;
+}
+
+/** Returns what the script has printed, or says why it has failed and returns `null`. */
+export async function runOnAgent(agent: string, job: AgentJob): Promise<string | null> {
+  // An agent chooses its own name, and `ssh` would take this one for an option.
+  if (agent.startsWith('-')) {
+    say(`${agent}: this is no SSH address`);
+    return null;
+  }
+
+  // With `exec`, the timeout ends `ssh` itself.
+  const command = `exec ssh "$1" "$2" < <(${job.input ?? ':'})`;
+  const words = ['bash', '-c', command, 'bash', agent, job.script.join('\n')];
+  const { stdout, failure } = await attempt(words, { timeoutMs: job.timeoutMs });
+
+  for (const line of (failure ?? stdout).split('\n').filter(Boolean)) say(`${agent}: ${line}`);
+  return failure === null ? stdout : null;
+}

@@ -1,0 +1,110 @@
+import path from 'node:path';
+import { hasCode } from '../../base/errors.ts';
+import { lineOf } from '../../base/shell-quote.ts';
+import { deliverCommand } from '../../protocol/delivered-keys.ts';
+import { failureOf, outdatedTasksOf } from '../../runtime/dcos/absent-scheduler.ts';
+import type { DcosCluster } from '../../runtime/http/admin-router.ts';
+import { configuredCluster } from '../../runtime/http/dcos-settings.ts';
+import { appOf, isRunning } from '../../runtime/http/marathon.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { platformOf } from '../setup/platform-name.ts';
+import { assertComplete, jsonText, readSetup, SetupError } from '../setup/setup.ts';
+import { createSecret } from '../start/dcos-secrets.ts';
+import { say } from '../start/programs.ts';
+import { writeStep } from '../start/steps.ts';
+import { agentsFor, type Delivery, deliverToAgents, dueAgentsOf, handOver } from './agent-delivery.ts';
+import { findAgents, NAME_AGENTS } from './agents.ts';
+import { type AgentKeys, isForAgents, type KeySet, readKeySets, readSchedulerKeys } from './key-sets.ts';
+
+export interface DeliveryRequest extends Pick<Delivery, 'timeoutMs'> {
+  /** SSH addresses. Without any, the agents are looked up. */
+  readonly agents?: readonly string[];
+}
+
+/** Delivers the keys of the scheduler, and of Kubernetes if it was built for this directory. It is safe to repeat. */
+export async function deliverKeys(name: string, request: DeliveryRequest = {}): Promise<void> {
+  const setup = await readSetup(name);
+  const { directory } = setup;
+  const platform = platformOf(directory);
+  if (platform === 'systemd') {
+    throw new SetupError('check-failed', `${directory} is for systemd, where no agent needs keys`, {
+      hint: `Run: ${lineOf(['etcd-mesos', 'start', '--config', directory])}`,
+    });
+  }
+  assertComplete(setup);
+
+  const scheduler = await readSchedulerKeys(setup);
+  const sets = [scheduler.set, ...(await readKeySets(directory))];
+  for (const set of sets.filter((one) => !isForAgents(one))) await storeKeys(set);
+
+  const forAgents = sets.filter(isForAgents);
+  if (forAgents.length === 0) return;
+
+  const cluster = platform === 'dcos' ? await attachedCluster() : null;
+  const agents = request.agents?.length ? request.agents : await findAgents(cluster);
+  if (agents.length === 0) throw new SetupError('step-failed', 'no agent is known', { hint: NAME_AGENTS });
+  await deliverSets(forAgents, { ...request, directory, agents });
+
+  // The scheduler may change its user only now that the agents have that user.
+  if (scheduler.withOwnUser !== null) {
+    const { file, values } = scheduler.withOwnUser;
+    await writeStep(file, jsonText(values)).run();
+    say(`The next start runs the scheduler as ${scheduler.set.user}, as ${file} says now.`);
+  }
+
+  for (const set of forAgents) await handOverIfDue(directory, set, cluster);
+}
+
+async function attachedCluster(): Promise<DcosCluster | null> {
+  return await configuredCluster(process.env).catch((error: unknown) =>
+    hasCode(error, 'no-cluster') ? null : Promise.reject(error),
+  );
+}
+
+async function storeKeys({ from, files }: KeySet): Promise<void> {
+  for (const { file, secret } of files) await createSecret(secret, path.join(from, file));
+}
+
+/** An agent that has failed is left alone, so that a dead one costs only one wait. */
+async function deliverSets(sets: readonly AgentKeys[], delivery: Delivery): Promise<void> {
+  const failed: string[] = [];
+  for (const set of sets) {
+    if (agentsFor(set, delivery.agents).length === 0)
+      say(
+        `warning: the keys of ${set.app} are only for agents named ${set.hostPattern}, and none of these is.`,
+      );
+
+    const agents = delivery.agents.filter((agent) => !failed.includes(agent));
+    failed.push(...(await deliverToAgents(set, { ...delivery, agents })));
+  }
+
+  if (failed.length === 0) return;
+  throw new SetupError('step-failed', `the keys were not delivered to ${failed.join(', ')}`, {
+    hint:
+      `A task that needs them cannot start there. Each agent needs SSH, and root or sudo. ${NAME_AGENTS}\n` +
+      `Correct the cause, and run: ${deliverCommand(delivery.directory)} ${lineOf(failed)}`,
+  });
+}
+
+async function handOverIfDue(directory: string, set: AgentKeys, cluster: DcosCluster | null): Promise<void> {
+  if ((await dueAgentsOf(directory, set)).length === 0) return;
+
+  if (cluster !== null && (await runsAsNewUser(set, cluster))) {
+    say(`+ take the keys of ${set.app} from their former owner`);
+    await handOver(directory, set);
+  } else {
+    say(
+      `warning: the former user of ${set.app} can still read its keys. Once that app runs as ${set.user}, ` +
+        'the next start or delivery ends this.',
+    );
+  }
+}
+
+async function runsAsNewUser({ app: id, user }: AgentKeys, cluster: DcosCluster): Promise<boolean> {
+  const app = await appOf(cluster, id).catch((error: unknown) =>
+    hasCode(error, 'no-app') ? null : Promise.reject(error),
+  );
+  if (app?.user !== user || !app.tasks.some(isRunning)) return false;
+
+  return outdatedTasksOf(app).length === 0 && failureOf(app, createSystemClock()) === null;
+}

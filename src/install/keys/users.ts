@@ -1,0 +1,16 @@
+import { createHash } from 'node:crypto';
+import { serviceOf, userOf } from '../setup/systemd.ts';
+
+/** Most services of DC/OS run as this user, so it gets no key (rule D3). */
+export const SHARED_USER = 'nobody';
+
+/** The user that only this app runs as. */
+export const ownUserOf = (app: string): string => userOf(serviceOf('scheduler', app));
+
+/** Neither `useradd` nor systemd hands out these IDs. */
+const FREE_IDS = { first: 60_578, count: 606 };
+
+/** A network file system knows only IDs, so a user needs the same one on every agent. */
+export function userIdOf(user: string): number {
+  return FREE_IDS.first + (createHash('sha256').update(user).digest().readUInt32BE() % FREE_IDS.count);
+}
