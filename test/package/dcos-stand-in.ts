@@ -54,6 +54,13 @@ export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<v
     `changes=${quote(join(folder, 'changes'))} store=${quote(store)}
     touch "$changes"
     fail() { echo "Error: $*" >&2; exit 1; }
+    # Sends the command line, with its options file or the app on stdin, to the URL of cosmos-server.ts.
+    ask_cosmos() {
+      case $line in *--options=*) input=\${line#*--options=} ;; *' update '*) input=- ;; *) input=\${options:-/dev/null} ;; esac
+      said=$(curl -s --noproxy '*' --fail-with-body --data-binary "@\${input%% *}" --url-query "line=$line" "$1") || fail "$said"
+      printf '%s\\n' "$said"
+    }
+    setting() { sed -n "s/^config set $1 //p" "$changes" | tail -n 1; }
     case $1 in
     --version) printf 'dcoscli.version=1.2.0\\ndcos.variant=${variant}\\n'; exit ;;
     config | marathon | package) true ;;
@@ -69,8 +76,8 @@ export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<v
     [ ! -e ${quote(join(folder, 'logged-out'))} ] || fail 'authentication failed'
     line=$*
     case "$1 $2 $3" in
-    'etcd '*) shift; ${etcd}; exit ;;
-    'kubectl '*) ${kubectl}; exit ;;
+    'etcd '*) shift; export DCOS_ETCD_CONFIG="$(setting etcd.config)"; ${etcd}; exit ;;
+    'kubectl '*) export DCOS_KUBECTL_KUBECONFIG="$(setting kubectl.kubeconfig)"; ${kubectl}; exit ;;
     'config set '*) ;;
     ${settings.join('\n')}
     'marathon app restart') [ "$4" = --force ] && ${restart} || fail 'a deployment is unfinished' ;;
@@ -99,7 +106,8 @@ export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<v
       while shift; [ $# -gt 0 ]; do
         case $1 in --options=*) options=\${1#*=} ;; --options) options=$2 ;; --yes) answer=yes ;; esac
       done
-      [ -n "$answer" ] || fail 'Continue installing? [yes/no] EOF'
+      [ -n "$answer" ] || read -r answer
+      [ "$answer" = yes ] || fail 'Continue installing? [yes/no] EOF'
       sed -En "/^package install $name( |$)/h; /^marathon app remove /h; \\$ { x; p; }" "$changes" | grep -q ^package && fail 'Package is already installed'
       echo 'This DC/OS Service is currently in preview.' >&2
       ${install} || fail 'Object is not valid' ;;

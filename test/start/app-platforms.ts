@@ -1,17 +1,18 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { isAbsolute, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { isDeepStrictEqual } from 'node:util';
 import type { TestContext } from 'vitest';
+import { EXAMPLE_DOWNLOADS, repositoryFile } from '../../scripts/package/universe-files.ts';
 import { lineOf } from '../../src/base/shell-quote.ts';
-import { defaultsOf, merge } from '../../src/runtime/dcos/package-template.ts';
 import { LOGIN, startAdminRouter } from '../cli/admin-router.ts';
 import { lacksZooKeeper, skipUnless } from '../needs.ts';
-import { type MarathonApp, renderApp } from '../package/cosmos.ts';
+import type { MarathonApp } from '../package/cosmos.ts';
+import { startCosmos } from '../package/cosmos-server.ts';
 import { writeDcos } from '../package/dcos-stand-in.ts';
 import { keepApps, type Task } from '../package/marathon.ts';
 import { writeScript } from '../runtime/artifact/fake-parts.ts';
@@ -153,50 +154,26 @@ export const onMarathon: OpenPlatform<TestPlatform> = async (context, home) => {
 
 export const onDcos: OpenPlatform<TestPlatform> = async (context, home) => {
   const { apps, put, remove, platform } = await startAgents(context, home, '/etcd');
-  const config = JSON.parse(readFileSync(join(home, 'package/config.json'), 'utf8'));
-  const { version } = JSON.parse(readFileSync(join(home, 'package/package.json'), 'utf8'));
-  let stored: object = {};
-  const deploy = (options: object): void => {
-    put(renderApp(options));
-    stored = options;
-  };
-  const cosmos = await serve(context, async (line, body) => {
-    if (line.startsWith('POST /cosmos/') && apps.answer('/v2/apps/etcd') === null)
-      return [
-        400,
-        { type: 'MarathonAppNotFound', message: 'Unable to locate service with marathon appId: /etcd' },
-      ];
-    if (line === 'POST /install') deploy(JSON.parse(body));
-    else if (line === 'POST /restart') apps.restart('/etcd');
-    else if (line === 'POST /remove') await remove();
-    else if (line === 'POST /cosmos/service/update') deploy(JSON.parse(body).options);
-    else if (line !== 'POST /cosmos/service/describe') return [404, {}];
-    const resolvedOptions = merge(defaultsOf(config), stored);
-    return [
-      200,
-      {
-        package: { version, config },
-        upgradesTo: [],
-        downgradesTo: [],
-        resolvedOptions,
-        marathonDeploymentId: 'a-deployment',
-      },
-    ];
+  const repository = join(home, 'repo.json');
+  writeFileSync(repository, repositoryFile(EXAMPLE_DOWNLOADS));
+  const cosmos = await startCosmos(context, {
+    repository,
+    put,
+    remove,
+    restart: apps.restart,
+    answer: apps.answer,
   });
   const firstTask = (): string | number => {
     const [task] = apps.running('/etcd');
     return task === undefined ? 404 : `https://${task.host}:${task.ports[0]}`;
   };
-  const router = await startAdminRouter('etcd', firstTask, cosmos, apps.answer);
+  const router = await startAdminRouter('etcd', firstTask, cosmos.url, apps.answer);
   context.onTestFinished(async () => await router.close());
   const variables = lineOf(Object.entries(router.environment).map((pair) => pair.join('=')));
   await writeDcos(join(home, 'bin'), {
     variant: 'open',
     settings: { 'core.dcos_url': router.url, 'core.dcos_acs_token': LOGIN, 'core.ssl_verify': router.caFile },
-    install: `curl -sf --data-binary "@$options" ${cosmos}/install || fail 'Options JSON failed validation'`,
-    describe: lineOf(['cat', join(home, 'package/config.json')]),
-    remove: `curl -sf -d '' ${cosmos}/remove`,
-    restart: `curl -sf -d '' ${cosmos}/restart`,
+    ...cosmos.commands,
     etcd: `env ${variables} etcd-mesos --as-dcos-subcommand "$@"`,
   });
   return {
