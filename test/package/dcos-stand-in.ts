@@ -65,7 +65,7 @@ export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<v
     --version) printf 'dcoscli.version=1.2.0\\ndcos.variant=${variant}\\n'; exit ;;
     config | marathon | package) true ;;
     security) [ -n "$store" ] ;;
-    etcd) grep -q '^package install etcd' "$changes" ;;
+    etcd) grep -Eq '^package install(-cli)? etcd' "$changes" ;;
     kubectl) grep -Eq '^package install kubernetes( |$)' "$changes" ;;
     *) false ;;
     esac || {
@@ -102,10 +102,13 @@ export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<v
     'security secrets create') [ ! -e "$store/$6" ] && [ ! -e "$store/$6.text" ] && install -D "$5" "$store/$6" || fail 'the secret exists' ;;
     'security secrets update') [ -e "$store/$6" ] && cp "$5" "$store/$6" || fail 'no such secret' ;;
     'package install '*)
-      name=$3 options= answer=
+      case $line in *' --cli '*) echo "package install-cli $3" >>"$changes"; exit ;; esac
+      name= options= answer=
+      shift
       while shift; [ $# -gt 0 ]; do
-        case $1 in --options=*) options=\${1#*=} ;; --options) options=$2 ;; --yes) answer=yes ;; esac
+        case $1 in --options=*) options=\${1#*=} ;; --options) options=$2; shift ;; --yes) answer=yes ;; -*) ;; *) name=$1 ;; esac
       done
+      line="package install $name$(echo " \${line#package install }" | sed -E "s/ $name( |$)/\\1/")"
       [ -n "$answer" ] || read -r answer
       [ "$answer" = yes ] || fail 'Continue installing? [yes/no] EOF'
       sed -En "/^package install $name( |$)/h; /^marathon app remove /h; \\$ { x; p; }" "$changes" | grep -q ^package && fail 'Package is already installed'
