@@ -80,6 +80,11 @@ export function isDisabled({ phase, differs, portsTaken = [] }: MemberStatus): b
   return portsTaken.length > 0 || phase === 'failed' || isFailing;
 }
 
+/** Whether etcd cannot run, or runs only for the moment after a start. */
+export function isFailing(status: MemberStatus): boolean {
+  return isDisabled(status) || (status.phase === 'running' && status.problem !== null);
+}
+
 function maxFailedLaunches({ data, taskEnd }: DraftSeat): number {
   const isPortTaken = isPortConflict(taskEnd?.message ?? '');
   if (data?.started === true) return isPortTaken ? PORT_TAKEN_MAX : WITH_DATA_MAX;

@@ -11,9 +11,11 @@ import type { ClusterHealth, MemberList, MemberState } from '../decision.ts';
 import { isCorrupt } from '../losses.ts';
 import { FRESH_MS } from '../observation.ts';
 import { type DraftSeat, freshStatus, type Pass, viewOf } from '../pass.ts';
+import { quorumOf } from '../quorum.ts';
 import { hasExpired, hasSetup } from '../tls/setups.ts';
 import { type Verdict, verdictOf } from './comparison.ts';
 import { seatsHidingStatus } from './etcd-authentication.ts';
+import { isFailing } from './failing-launches.ts';
 
 /** The seat and latest status of a member that has recently responded to its supervisor. */
 export interface Witness {
@@ -241,6 +243,9 @@ export function healthOf(
   if (pass.outlook !== null && pass.outlook.state !== 'waiting') return { state: 'quorum-lost', ...base };
   if (silent.length > 0) return { state: 'needs-user', ...base };
   if (pass.record.seats.some((seat) => hasExpired(pass, seat))) return { state: 'unknown', ...base };
+  const failing = members.filter(({ role, status }) => role !== 'learner' && status && isFailing(status));
+  if (pass.record.outage !== null && known - failing.length < quorumOf(known))
+    return { state: 'quorum-lost', ...base };
   // If etcd restarts without a quorum, it responds to its peers but not to status requests. Report this as a lost
   // quorum.
   const isStranded =

@@ -18,10 +18,13 @@ export function silenceLeftMs(pass: Pass, membership: Membership | null, seat: D
   if (missing.length !== 1 || missing[0] !== memberId) return null;
 
   // After an outage, the last host to boot gets the whole wait, however long it has been off.
-  const serving = pass.record.seats.filter((other) => isServing(membership, other));
-  const quorumMs = Math.max(0, ...serving.map((other) => viewOf(pass, other)?.passingMs ?? 0));
+  return Math.max(0, silenceTimeoutMs - Math.min(silentMs, quorumMsOf(pass, membership)));
+}
 
-  return Math.max(0, silenceTimeoutMs - Math.min(silentMs, quorumMs));
+/** For how long the cluster was seen to have a quorum without a break. */
+function quorumMsOf(pass: Pass, membership: Membership): number {
+  const serving = pass.record.seats.filter((seat) => isServing(membership, seat));
+  return Math.max(0, ...serving.map((seat) => viewOf(pass, seat)?.passingMs ?? 0));
 }
 
 /** Silence alone is not enough, because only the scheduler may be cut off from the host. */

@@ -3,7 +3,7 @@ import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { Fate } from '../../protocol/recovery/outlook.ts';
 import { consequencesOf } from '../losses.ts';
 import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
-import { isDisabled, whyRenumbered } from '../members/failing-launches.ts';
+import { isDisabled, isFailing, whyRenumbered } from '../members/failing-launches.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import type { MemberView } from '../observation.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, slotsOf, viewOf } from '../pass.ts';
@@ -85,11 +85,6 @@ function fateByStatus(pass: Pass, seat: DraftSeat, status: MemberStatus): Verdic
   }
   if (seat.paused !== null) return { fate: 'present', evidence: `paused by ${seat.paused.by}` };
   return { fate: 'present', evidence: isDisabled(status) ? problem : 'etcd is stopped' };
-}
-
-/** Whether etcd cannot run, or runs only for the moment after a start. */
-export function isFailing(status: MemberStatus): boolean {
-  return isDisabled(status) || (status.phase === 'running' && status.problem !== null);
 }
 
 function fateWithoutStatus(pass: Pass, seat: DraftSeat): Verdict {

@@ -27,7 +27,7 @@ import {
   whoMayStillRun,
 } from './lost-quorum.ts';
 import { stoppedAtMsOf } from './stops.ts';
-import { findReturnableDisk, rejectsOwnData } from './waiting.ts';
+import { findReturnableDisk, keepsRejectingData, rejectsData } from './waiting.ts';
 import { choicesOf, excessOf } from './write-loss.ts';
 
 export const PAUSED = 'the recovery plan is paused';
@@ -47,11 +47,14 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
   const [best] = choicesOf(pass, fates);
   const isLossless = best?.loss.kind === 'complete';
   const isGivenUp = (member: MemberFate): boolean => isBeyondRepair(member) || due.includes(member);
-  const isLost = (member: MemberFate): boolean => isGivenUp(member) || (isLossless && rejectsOwnData(member));
+  const isLost = (member: MemberFate): boolean =>
+    isGivenUp(member) || (isLossless && keepsRejectingData(member));
   if (isStarting || !isQuorumLost(pass, fates, isLost)) {
     const isComplete = fates.every(({ fate }) => fate === 'present');
     const unknown = isComplete && hasFailedToElect(pass) ? unknownMemberOf(pass, fates) : null;
-    return unknown === null ? waiting(describeWait(fates)) : { state: 'asking', message: unknown };
+    return unknown === null
+      ? waiting(describeWait(fates, isLossless))
+      : { state: 'asking', message: unknown };
   }
   const contradiction = contradictionOf(pass);
   if (contradiction !== null) return { state: 'stuck', message: contradiction };
@@ -94,10 +97,13 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
   return { state: 'recovering', message: 'starting a recovery' };
 }
 
-function describeWait(fates: readonly MemberFate[]): Message {
-  const failing = fates.find(
+function describeWait(fates: readonly MemberFate[], isLossless: boolean): Message {
+  const disabled = fates.filter(
     ({ fate, status }) => fate === 'present' && status !== null && isDisabled(status),
   );
+  const failing = disabled.find((member) => !rejectsData(member)) ?? disabled[0];
+  if (failing !== undefined && isLossless && rejectsData(failing) && !keepsRejectingData(failing))
+    return `etcd rejects its data on ${nameOf(failing.seat)}; it is given up after a minute of that`;
   if (failing !== undefined) {
     return sentences`etcd keeps failing on ${nameOf(failing.seat)}; fix the cause before ${optionName('--volume-timeout')} expires, or run ${command('recover')}`;
   }

@@ -1,6 +1,7 @@
 import type { Recovery } from '../../protocol/record/recovery.ts';
+import { isFailing } from '../members/failing-launches.ts';
 import type { Pass } from '../pass.ts';
-import { isFailing, type MemberFate } from './fates.ts';
+import type { MemberFate } from './fates.ts';
 
 /* Decides whether waiting can still gain something, so that a recovery starts neither late nor too early (rule E10). */
 
@@ -17,8 +18,12 @@ const REJECTIONS: readonly RegExp[] = [
 /** Long enough for several starts to fail in the same way. */
 const REJECTING_MS = 60_000;
 
-export function rejectsOwnData({ seat, status, hasDisk }: MemberFate): boolean {
-  if (status === null || !hasDisk || !isFailing(status) || seat.absentMs < REJECTING_MS) return false;
+export function keepsRejectingData(member: MemberFate): boolean {
+  return rejectsData(member) && member.seat.absentMs >= REJECTING_MS;
+}
+
+export function rejectsData({ status, hasDisk }: MemberFate): boolean {
+  if (status === null || !hasDisk || !isFailing(status)) return false;
 
   const line = status.etcd?.lastExit?.line ?? '';
   return REJECTIONS.some((rejection) => rejection.test(line));

@@ -44,6 +44,8 @@ describe('a majority that cannot start', () => {
 
     world.run(58_000);
     expect(world.record.recovery).toBeNull();
+    expect(world.last?.outlook?.message).toMatch(/rejects its data on etcd-1 .* after a minute/);
+    expect(world.last?.health.state).toBe('quorum-lost');
 
     world.untilEpoch(2);
     expect(world.report?.result?.loss).toEqual({ kind: 'complete' });

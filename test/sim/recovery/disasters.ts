@@ -82,7 +82,7 @@ export const DISASTERS: Readonly<Record<DisasterName, Disaster>> = {
   'nothing-left': { needs: NOT_ARCHIVED, ends: 'stuck', strike: destroyAll },
   'agents-drained': {
     sizes: WITH_SURVIVORS,
-    ends: 'automatic',
+    ends: 'approved',
     strike: async ({ world, majority, say }) => {
       say(`${majority.join(', ')} are drained`);
       for (const host of majority) await world.drain(host);
