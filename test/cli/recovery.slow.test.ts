@@ -57,6 +57,20 @@ describe('recover', () => {
     await expect(result.stdout + result.stderr).toMatchFileSnapshot('golden/recover.txt');
   });
 
+  test('waits for a scheduler that has not looked at the members yet', async () => {
+    const healthy = viewWith({});
+    const unknown: PublishedView = { ...healthy, health: { ...healthy.health, state: 'unknown' } };
+    let looks = 0;
+
+    const result = await run('recover --host-off agent-1 --yes', '', () => {
+      looks += 1;
+      return looks < 5 ? unknown : outage;
+    });
+
+    expect(result).toMatchObject({ code: 0, commands: [{ kind: 'recover' }] });
+    expect(result.stdout).toContain('waiting for the scheduler to look at the members');
+  });
+
   test('names a misspelt host beside the right one', async () => {
     const result = await run('recover --host-off agent1 --yes', '', outage);
     expect(result).toMatchObject({ code: 1, commands: [] });

@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander';
+import { assess } from '../../assessment/assess.ts';
 import { standInText } from '../../assessment/copy-status.ts';
 import {
   deadHostDelayText,
@@ -71,7 +72,7 @@ export function register(command: Command): void {
 async function recover(flags: Flags): Promise<void> {
   const client = await connect(flags);
   const stream = previewStream(flags);
-  const view = flags.source === 'disks' ? await client.view() : await viewWithArchive(client, stream);
+  const view = await (flags.source === 'disks' ? viewWithVerdict : viewWithArchive)(client, stream);
   const outlook = outlookIn(view);
   stream.write(renderOutlook(view.framework.name, outlook, paintFor(stream, process.env)));
   stream.write(renderNextStep(view, outlook));
@@ -108,22 +109,36 @@ async function recover(flags: Flags): Promise<void> {
     ...(outlook.authentication && source === 'archive' ? [AUTHENTICATION] : []),
   ]);
   if (!(await confirm('Recover now?', flags))) return;
-  const later = await client.view();
+  const later = await viewWithVerdict(client, stream);
   assertUnchanged(choice, outlookIn(later), later.atMs - view.atMs);
   await approve(client, flags, { path: RECOVER_PATH, body: { outage: outlook.outage, source } });
 }
 
-const ARCHIVE_POLL_MS = 500;
+const POLL_MS = 500;
+const VERDICT_POLLS_MAX = 60;
 const ARCHIVE_POLLS_MAX = 240;
+
+/** A scheduler that has just started, or was held up by its host, needs a moment to look at the members again. */
+async function viewWithVerdict(client: SchedulerClient, stream: NodeJS.WriteStream): Promise<PublishedView> {
+  const clock = createSystemClock();
+  for (let polls = 0; ; polls += 1) {
+    const view = await client.view();
+    const isUndecided = view.recovery.outlook === null && assess(view).health.state === 'unknown';
+    if (!isUndecided || polls === VERDICT_POLLS_MAX) return view;
+
+    if (polls === 0) stream.write('waiting for the scheduler to look at the members\n');
+    await clock.sleep(POLL_MS);
+  }
+}
 
 /** Waits until the scheduler has read the archive, or has failed to. Until then, the choices are incomplete. */
 async function viewWithArchive(client: SchedulerClient, stream: NodeJS.WriteStream): Promise<PublishedView> {
   const clock = createSystemClock();
   for (let polls = 0; polls < ARCHIVE_POLLS_MAX; polls += 1) {
-    const view = await client.view();
+    const view = await viewWithVerdict(client, stream);
     if (!outlookIn(view).isReadingArchive) return view;
     if (polls === 0) stream.write('reading the archive\n');
-    await clock.sleep(ARCHIVE_POLL_MS);
+    await clock.sleep(POLL_MS);
   }
   throw new RecoveryCommandError('no-source', 'the archive is still being read', {
     hint: 'Try again in a moment. To recover without the archive, add --source disks.',
