@@ -3,16 +3,16 @@ import { describeError, hintOf } from '../../base/errors.ts';
 import { BUCKET_CAPABILITIES } from '../../protocol/stores/capabilities.ts';
 import { s3EndpointOf } from '../../protocol/stores/s3.ts';
 import { readCaFile } from '../http/ca-file.ts';
-import type { OpenStore } from './archive-place.ts';
+import type { ArchiveLocation, OpenStore } from './archive-place.ts';
 import { S3Bucket } from './s3-bucket.ts';
 import { connectS3, IDLE_MS_MAX, type S3Location } from './s3-client.ts';
-import { readCredentialsFile } from './s3-credentials-file.ts';
+import { readCredentialsFile, readNamedServer } from './s3-credentials-file.ts';
 import { listBucket } from './s3-listing.ts';
 import { proveS3, removeOldProbes } from './s3-proof.ts';
 import { PART_BYTES, S3Uploads } from './s3-uploads.ts';
 
 export const openS3: OpenStore = async (location, options, signal) => {
-  const { s3Endpoint: given = null, s3Region: region = null, s3CaFile, s3CredentialsFile: file } = location;
+  const { s3Endpoint: given = null, s3Region, s3CaFile, s3CredentialsFile: file } = location;
   const [, bucket = '', prefix = ''] = /^s3:\/\/([^/]+)\/?(.*?)\/*$/.exec(location.archive) ?? [];
   const endpoint = given === null ? null : s3EndpointOf(given);
   if (given !== null && endpoint === null) {
@@ -23,6 +23,11 @@ export const openS3: OpenStore = async (location, options, signal) => {
   const caCertificates = s3CaFile === undefined ? null : await certificatesIn(s3CaFile);
   const credentials = file === undefined ? null : async () => await readCredentialsFile(file);
   await credentials?.();
+
+  const named = file === undefined ? null : await readNamedServer(file);
+  if (endpoint === null && named?.endpoint !== undefined) throw otherServerError(location, file);
+  const region = s3Region ?? named?.region ?? null;
+
   const pathStyle = location.s3PathStyle === true;
   const s3 = {
     bucket,
@@ -36,6 +41,17 @@ export const openS3: OpenStore = async (location, options, signal) => {
   };
   return await openS3ArchiveStore(s3, signal, options);
 };
+
+/** The endpoint is part of a location's identity, so only its option can set it. */
+function otherServerError({ optionPrefix = '--' }: ArchiveLocation, file = ''): ArchiveStoreError {
+  return new ArchiveStoreError(
+    'unsuitable',
+    `${file} names an S3 endpoint, but the backups would go to Amazon`,
+    {
+      hint: `Set ${optionPrefix}s3-endpoint to that URL, or remove its line from the file.`,
+    },
+  );
+}
 
 async function certificatesIn(file: string): Promise<string> {
   try {

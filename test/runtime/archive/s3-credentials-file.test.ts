@@ -2,15 +2,18 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { openS3 } from '../../../src/runtime/archive/s3-archive-store.ts';
 import type { S3Credentials } from '../../../src/runtime/archive/s3-client.ts';
-import { readCredentialsFile } from '../../../src/runtime/archive/s3-credentials-file.ts';
+import { readCredentialsFile, readNamedServer } from '../../../src/runtime/archive/s3-credentials-file.ts';
 
-async function read(text: string): Promise<S3Credentials> {
+function fileWith(text: string): string {
   const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-credentials-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   writeFileSync(join(directory, 'file'), text);
-  return await readCredentialsFile(join(directory, 'file'));
+  return join(directory, 'file');
 }
+
+const read = (text: string): Promise<S3Credentials> => readCredentialsFile(fileWith(text));
 const ID = 'aws_access_key_id = id\n';
 
 test.for([
@@ -49,4 +52,22 @@ test.for([
   const error = await read(ID + text).catch((thrown: unknown) => thrown);
   expect(error).toMatchObject({ code: 'denied', message: expect.stringContaining(cause) });
   expect(String(error)).not.toContain('hid');
+});
+
+test.for([
+  `[a]\r\nregion = north\r\n${ID}endpoint_url = http://127.0.0.1:1 # ours\r\n[b]\nregion = south`,
+  `[b]\nregion = south\n[a]\n${ID}region=north\ns3 =\n  endpoint_url = http://127.0.0.1:1`,
+  'export AWS_ACCESS_KEY_ID=id\nexport AWS_DEFAULT_REGION="north"\nAWS_ENDPOINT_URL_S3=http://127.0.0.1:1',
+])('finds the server that belongs to the key in %j', async (text) => {
+  expect(await readNamedServer(fileWith(text))).toEqual({ endpoint: 'http://127.0.0.1:1', region: 'north' });
+});
+
+test('a key for another server is not sent to Amazon', async () => {
+  const s3CredentialsFile = fileWith(`${ID}aws_secret_access_key = a\nendpoint_url = http://127.0.0.1:1`);
+  const location = { archive: 's3://bucket/etcd', s3CredentialsFile, optionPrefix: '--archive-' };
+
+  await expect(openS3(location, { readOnly: true }, AbortSignal.abort())).rejects.toMatchObject({
+    code: 'unsuitable',
+    hint: expect.stringContaining('Set --archive-s3-endpoint'),
+  });
 });
