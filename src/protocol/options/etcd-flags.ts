@@ -16,6 +16,7 @@ const REFUSED: readonly (readonly [names: RegExp, why: string, ownOption?: strin
   [/^(logger|log-.*|debug|enable-log-rotation)$/, 'the supervisor reads and rotates etcd’s log'],
   [/^(h|help|version|config-file|proxy.*)$/, 'etcd would not run as a member'],
   [/^(peer-.*|client-(cert|key|crl)-.*|(cert|key|ca|trusted-ca)-file|auto-tls)$/, 'use --tls'],
+  [/^listen-metrics-urls$/, 'the scheduler lists each member’s metrics at /v1/metrics/targets'],
   [
     /^(name|(data|wal)-dir|listen-.*|.*advertise-.*|initial-cluster.*|discovery.*|host-whitelist)$/,
     'the scheduler chooses each member’s name, files and addresses',
@@ -53,10 +54,8 @@ function parseFlags(text: string): ParsedValue<string> {
     if (flags.has(name)) return { problem: `--${name} is given twice` };
     flags.set(name, value);
   }
-  for (const [name, value] of flags) {
-    const objection = objectionTo(name.replace(/^experimental-/, ''), value);
-    if (objection !== null) return { ...objection, problem: `--${name} is refused: ${objection.problem}` };
-  }
+  const refusal = refusalOf(flags);
+  if (refusal !== null) return refusal;
   return {
     value: [...flags]
       .map(([name, value]) => `--${name}=${value}`)
@@ -65,9 +64,26 @@ function parseFlags(text: string): ParsedValue<string> {
   };
 }
 
+/** Names every refused flag at once, because whoever copies a manifest's flags has a dozen of them. */
+function refusalOf(flags: ReadonlyMap<string, string>): Objection | null {
+  const refused = [...flags].flatMap(([name, value]) => {
+    const objection = objectionTo(name.replace(/^experimental-/, ''), value);
+    return objection === null ? [] : [{ flag: `--${name}`, ...objection }];
+  });
+  if (refused.length === 0) return null;
+
+  const problems = [...Map.groupBy(refused, ({ problem }) => problem)].map(([why, alike]) => {
+    const names = alike.map(({ flag }) => flag).join(', ');
+    return `${names} ${alike.length === 1 ? 'is' : 'are'} refused: ${why}`;
+  });
+  return { problem: problems.join('; '), hint: refused.find(({ hint }) => hint !== undefined)?.hint };
+}
+
 function objectionTo(name: string, value: string): Objection | null {
   if (name === 'feature-gates' && /InitialCorruptCheck|AllAlpha/.test(value))
     return { problem: 'the scheduler sets InitialCorruptCheck' };
+  if (name === 'cipher-suites' && value.includes('_RSA_') && !value.includes('_ECDSA_'))
+    return { problem: 'the members have ECDSA keys, so clients of TLS 1.2 need a TLS_ECDHE_ECDSA suite' };
   const { min, max } = REQUEST_BYTES;
   if (
     name === 'max-request-bytes' &&
@@ -77,5 +93,5 @@ function objectionTo(name: string, value: string): Objection | null {
 
   const [, problem, ownOption] = REFUSED.find(([names]) => names.test(name)) ?? [];
   if (problem === undefined) return null;
-  return { problem, hint: ownOption && sentences`Remove that flag, and set ${option(ownOption)}.` };
+  return { problem, hint: ownOption && sentences`Remove --${name}, and set ${option(ownOption)}.` };
 }

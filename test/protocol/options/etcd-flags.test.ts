@@ -29,6 +29,12 @@ test.for([
   ['--max-request-bytes=10MiB', 'a number from 65536 to 33554432'],
   ['--max-request-bytes=33554433', 'a number from 65536 to 33554432'],
   ['--max-request-bytes 10485760', '"10485760" does not have the form --name=value'],
+  ['--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_AES_128_GCM_SHA256', 'a TLS_ECDHE_ECDSA suite'],
+  ['--listen-metrics-urls=http://127.0.0.1:2381', '/v1/metrics/targets'],
+  [
+    '--name=a --snapshot-count=1 --max-txn-ops=1 --data-dir=/a',
+    '--name, --data-dir are refused: the scheduler chooses each member’s name, files and addresses; --snapshot-count is refused',
+  ],
   ['--max-txn-ops=1 --max-txn-ops=2', '--max-txn-ops is given twice'],
 ])('%s is refused', ([text = '', problem = '']) => {
   expect(etcdFlagsKind.parse(text)).toMatchObject({ problem: expect.stringContaining(problem) });
