@@ -25,6 +25,12 @@ pod_range=${KUBE_POD_IP_RANGE:-10.244.0.0/16}
 read -ra apiserver_args <<<"${KUBE_APISERVER_ARGS:-}"
 read -ra controller_args <<<"${KUBE_CONTROLLER_MANAGER_ARGS:-}"
 read -ra scheduler_args <<<"${KUBE_SCHEDULER_ARGS:-}"
+prefix=${KUBE_ETCD_PREFIX:-/registry}
+for argument in "${apiserver_args[@]}"; do
+  [ "${previous:-}" != --etcd-prefix ] || prefix=$argument
+  [[ $argument != --etcd-prefix=* ]] || prefix=${argument#*=}
+  previous=$argument
+done
 # Mesos fetches the Kubernetes programs into the sandbox.
 PATH=$PWD:$PATH
 
@@ -33,8 +39,21 @@ PATH=$PWD:$PATH
 for file in ca.crt ca.key service-account.key apiserver.pem controller-manager.pem scheduler.pem; do
   grep -qsI -e '-----BEGIN' "$secrets/$file" ||
     fail "$secrets/$file is missing, unreadable or not in PEM format. Provide the files that this cluster was" \
-      'created with, because new ones would invalidate every token. For a new cluster, run make-secrets.sh.'
+      'created with, because new ones would invalidate every token. For a new cluster, run make-secrets.sh.' \
+      'To deliver them to the agents, run: etcd-mesos deliver --config DIRECTORY'
 done
+if [ -e "$secrets/service-name" ] && [ -n "${MARATHON_APP_ID:-}" ]; then
+  [ "$(<"$secrets/service-name")" = "$MARATHON_APP_ID" ] ||
+    fail "the keys in $secrets belong to the service $(<"$secrets/service-name"), not to $MARATHON_APP_ID. Build its" \
+      'packages from a configuration directory of its own, and run: etcd-mesos deliver --config DIRECTORY'
+fi
+# The name goes into every encrypted value, so an undo can tell this key from any other.
+key_name=
+if [ -e "$secrets/encryption.key" ] || [ -L "$secrets/encryption.key" ]; then
+  key=$(tr -d '\r\n' <"$secrets/encryption.key") && [[ $key =~ ^[A-Za-z0-9+/]{43}=$ ]] ||
+    fail "$secrets/encryption.key is unreadable, or does not hold 32 bytes in base64"
+  key_name=$(printf %s "$key" | sha256sum | cut -c -16)
+fi
 for program in etcd-mesos kube-apiserver kube-controller-manager kube-scheduler; do
   command -v "$program" >/dev/null || fail "$program is neither in $PWD nor in PATH"
 done
@@ -91,6 +110,21 @@ start_proxy() {
     kill -0 $! 2>/dev/null || fail "the proxy for $1 cannot start"
     sleep 0.2
   done
+}
+
+# claim_prefix CLIENT_URL STATUS_PORT writes config/claim.json. It waits for etcd, and fails if the proxy has ended.
+claim_prefix() {
+  while kill -0 "${proxies[$2]}" 2>/dev/null; do
+    etcd-mesos control-plane claim --endpoint="$1" --prefix="$prefix" --secrets="$secrets" \
+      --encryption-key-name="$key_name" --take-over="${KUBE_TAKE_OVER_PREFIX:-}" >config/claim.json &
+    components=($!)
+    wait $! && code=0 || code=$?
+    components=()
+    ((code != 0)) || return 0
+    ((code != 2)) || exit 2
+    sleep 1
+  done
+  return 1
 }
 
 # Lets a holder of bootstrap.pem get a node's certificate, open a tunnel and find the cluster's DNS. Lets a node renew its
@@ -164,7 +198,18 @@ if [ -n "$events_name" ]; then
   [ -n "${ETCD_MESOS_MASTER:-}" ] || [ -z "${ETCD_MESOS_SCHEDULER:-}${ETCD_MESOS_DISCOVERY_SRV:-}" ] ||
     fail 'KUBE_EVENTS_FRAMEWORK_NAME needs ETCD_MESOS_MASTER, because the master finds that framework by its name'
   ETCD_MESOS_SCHEDULER='' ETCD_MESOS_DISCOVERY_SRV='' start_proxy "$events_name" "$events_url" "$events_status_port"
+  claim_prefix "$events_url" "$events_status_port" || fail "the proxy for $events_name has ended"
   optional_args+=("--etcd-servers-overrides=/events#$events_url")
+fi
+# With identity, Secrets that were stored before there was a key stay readable.
+if [ -n "$key_name" ]; then
+  encryption=${private_dir:=$(mktemp -d)}/encryption.yaml
+  cat >"$encryption" <<END
+apiVersion: apiserver.config.k8s.io/v1
+kind: EncryptionConfiguration
+resources: [{ resources: [secrets], providers: [{ secretbox: { keys: [{ name: "$key_name", secret: "$key" }] } }, { identity: {} }] }]
+END
+  optional_args+=("--encryption-provider-config=$encryption")
 fi
 [ "${LIBPROCESS_IP:-0.0.0.0}" = 0.0.0.0 ] || optional_args+=("--advertise-address=$LIBPROCESS_IP")
 
@@ -191,7 +236,7 @@ command -v kubectl >/dev/null ||
   printf 'control-plane: kubectl is neither in %s nor in PATH, so new nodes cannot join\n' "$PWD" >&2
 
 start_components() {
-  keep_running kube-apiserver --etcd-servers="$etcd_url" --etcd-prefix="${KUBE_ETCD_PREFIX:-/registry}" \
+  keep_running kube-apiserver --etcd-servers="$etcd_url" --etcd-prefix="$prefix" \
     --secure-port="$api_port" --service-cluster-ip-range="$service_range" --shutdown-send-retry-after \
     --tls-cert-file="$secrets/apiserver.pem" --tls-private-key-file="$secrets/apiserver.pem" \
     --kubelet-client-certificate="$secrets/apiserver.pem" --kubelet-client-key="$secrets/apiserver.pem" \
@@ -221,6 +266,10 @@ start_components() {
     admit_nodes &
     components=($! "${components[@]}")
   fi
+  if [ -n "${KUBE_MARATHON_URL:-}" ] && [ -n "${MARATHON_APP_ID:-}" ] && grep -q '"hasFirstNode":true' config/claim.json; then
+    keep_running etcd-mesos control-plane keep-node --marathon="$KUBE_MARATHON_URL" --app="$MARATHON_APP_ID" &
+    components=($! "${components[@]}")
+  fi
 }
 
 # A recovery or a restore begins a new epoch. Controllers that remember the old one would delete restored objects, and
@@ -229,6 +278,7 @@ start_components() {
 while :; do
   rm -f -- "$proxy_dir/epoch"
   start_proxy "$name" "$etcd_url" "$status_port" --one-epoch="$proxy_dir/epoch"
+  claim_prefix "$etcd_url" "$status_port" || continue
   start_components
 
   while kill -0 "${proxies[status_port]}" 2>/dev/null; do

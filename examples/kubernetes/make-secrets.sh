@@ -11,7 +11,8 @@ is_new=true
 [ "${1:-}" != --complete ] || { is_new=false && shift; }
 [[ ${1:--} != -* ]] || fail 'usage: make-secrets.sh [--complete] DIRECTORY [NAME_OR_IP...]
 Clients reach kube-apiserver at these names and IPv4 addresses. The kubeconfig uses the first, with port 6443.
-With --complete, the directory has ca.crt, ca.key and service-account.key, and only the missing files are created.'
+With --complete, the directory has ca.crt, ca.key and service-account.key, and only the missing files are created,
+except encryption.key.'
 directory=$1
 shift
 names=DNS:kubernetes,DNS:kubernetes.default,DNS:kubernetes.default.svc,DNS:kubernetes.default.svc.cluster.local
@@ -42,6 +43,8 @@ if $is_new; then
   mkdir -p -- "$directory"
   cd -- "$directory"
   openssl genrsa -out service-account.key 2048 2>/dev/null
+  # An existing cluster never gets this key, because its other control planes could not read what one has encrypted.
+  openssl rand -base64 32 >encryption.key
   new_key >ca.key
   openssl req -x509 -key ca.key -subj /CN=kubernetes-ca -days 3650 -out ca.crt \
     -addext keyUsage=critical,keyCertSign,cRLSign,digitalSignature

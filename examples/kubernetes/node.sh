@@ -8,6 +8,9 @@ set -euo pipefail
 
 say() { printf 'node: %s\n' "$*" >&2; }
 fail() { say "$@" && exit 2; }
+# refuse CODE MESSAGE says that this host cannot run a node: 3 for its programs, 4 for its keys, 5 for another node.
+# Marathon passes on nothing but the code.
+refuse() { say "${@:2}" && exit "$1"; }
 
 name=${HOST:-$HOSTNAME}
 name=${name,,}
@@ -15,6 +18,9 @@ address=${LIBPROCESS_IP:-0.0.0.0}
 secrets=$(realpath -m -- "${KUBE_SECRETS_DIR:-secrets}")
 home=$(realpath -m -- "${KUBE_NODE_DIR:-/var/lib/kubernetes-node}")
 state=$home/running-node
+control_plane=${KUBE_CONTROL_PLANE_APP:-kubernetes}
+control_plane=/${control_plane#/}
+marathon=${KUBE_MARATHON_URL:-}
 masters=${KUBE_MESOS_MASTER:-}
 servers=${KUBE_API_SERVERS:-}
 network=${KUBE_POD_NETWORK:-routes}
@@ -45,6 +51,15 @@ ask_master() {
 ask_api() {
   curl -fs --noproxy '*' --connect-timeout 2 --max-time 5 --connect-to "::$1" --cacert "$secrets/ca.crt" \
     --cert "$2" "https://kubernetes$3" "${@:4}"
+}
+
+# A first node removes its own app after an uninstall, because the control plane may not have been running then.
+leave_if_uninstalled() {
+  [ -n "$marathon" ] && [ -n "${MARATHON_APP_ID:-}" ] || return 0
+  local ask=(curl -s --noproxy '*' --max-time 2 --output /dev/null) apps=${marathon%/}/v2/apps
+  [ "$("${ask[@]}" --write-out '%{http_code}' "$apps$control_plane/tasks")" = 404 ] || return 0
+  say "Marathon has no app $control_plane any more, so $MARATHON_APP_ID is removed"
+  "${ask[@]}" --request DELETE "$apps$MARATHON_APP_ID?force=true" || true
 }
 
 # --- Outside the namespaces ---
@@ -149,6 +164,7 @@ missing_on_host() {
 }
 
 outside() {
+  leave_if_uninstalled
   [ -n "$masters$servers" ] || fail 'set KUBE_MESOS_MASTER or KUBE_API_SERVERS, to find the control plane'
   [[ $masters != *zk://* ]] || fail 'KUBE_MESOS_MASTER takes the masters as HOST:PORT, not a zk:// address'
   [[ $servers, =~ ^(,|([A-Za-z0-9.-]+:[0-9]+,)+)$ ]] ||
@@ -156,12 +172,16 @@ outside() {
   [[ $network =~ ^(routes|plugin)$ ]] || fail "KUBE_POD_NETWORK is \"$network\", but must be routes or plugin"
   for file in ca.crt bootstrap.pem; do
     grep -qsI -e '-----BEGIN' "$secrets/$file" ||
-      fail "$secrets/$file is missing, unreadable or not in PEM format. make-secrets.sh writes it into node/."
+      refuse 4 "$secrets/$file is missing, unreadable or not in PEM format. make-secrets.sh writes it into node/." \
+        'To deliver it to the agents, run: etcd-mesos deliver --config DIRECTORY'
   done
+  [ ! -e "$secrets/service-name" ] || [ "$(<"$secrets/service-name")" = "$control_plane" ] ||
+    refuse 4 "the keys in $secrets belong to the service $(<"$secrets/service-name"), not to $control_plane. Build its" \
+      'packages from a configuration directory of its own, and run: etcd-mesos deliver --config DIRECTORY'
   [ "$EUID" = 0 ] || fail 'a node must run as root'
   folders=$PWD:/opt/cni/bin:/usr/lib/cni:/usr/libexec/cni
   missing=$(missing_on_host)
-  [ -z "$missing" ] || fail "this host cannot run a node. It lacks:"$'\n'"$missing"
+  [ -z "$missing" ] || refuse 3 "this host cannot run a node. It lacks:"$'\n'"$missing"
   # Other network plugins call the last four.
   mapfile -t plugins < <(PATH=$folders command -v ptp host-local loopback portmap bridge bandwidth firewall tuning)
   labels='{}'
@@ -171,10 +191,10 @@ outside() {
 
   mkdir -p -- "$home"
   exec 9>"$home/lock"
-  flock --wait 30 9 || fail "another node is running in $home"
+  flock --wait 30 9 || refuse 5 "another node is running in $home"
   clean_up
   ! iptables --wait -t nat -S KUBE-SERVICES &>/dev/null ||
-    fail 'this host has the firewall rules of another Kubernetes node, or of a killed one with another KUBE_NODE_DIR'
+    refuse 5 'this host has the firewall rules of another Kubernetes node, or of a killed one with another KUBE_NODE_DIR'
   mkdir -m 700 "$state"
   trap clean_up EXIT
   trap ': >"$state/stop"' TERM INT HUP
@@ -365,7 +385,7 @@ put_first() {
 # Prints API_PORT TUNNEL_PORT HOST... for each control plane. Marathon names a task after the reversed ID of its app.
 listed_planes() {
   # shellcheck disable=SC2016
-  ask_master -r --arg app "${KUBE_CONTROL_PLANE_APP:-kubernetes}" '.slaves as $agents | .frameworks[].tasks[]
+  ask_master -r --arg app "$control_plane" '.slaves as $agents | .frameworks[].tasks[]
     | select(.state == "TASK_RUNNING" and .name == ($app | split("/") - [""] | reverse | join(".")))
     | .slave_id as $id | ([.discovery.ports.ports[]? | { (.name // ""): .number }] | add | select(.api)) as $ports
     | $agents[] | select(.id == $id) | (.pid | sub(".*@"; "") | sub(":[0-9]+$"; "")) as $ip
@@ -504,6 +524,7 @@ inside() {
   until [ -e "$state/stop" ]; do
     # Mesos sends SIGTERM to every process of a task, so any command may fail here.
     { follow_control_plane && found=yes && follow_dns && follow_nodes && follow_service; } || true
+    [ -n "$ready" ] || leave_if_uninstalled
     for program in containerd ${found:+kubelet} ${uid:+kube-proxy}; do keep_running "$program"; done
     if [ -n "$uid" ] && [ -n "$ready" ] && command -v konnectivity-agent >/dev/null; then
       while read -r _ port host ip _; do keep_running tunnel "$host" "$ip" "$port"; done <<<"$ready"

@@ -44,6 +44,8 @@ export interface MarathonOptions {
   readonly secrets: string;
   /** The file that `makeImages` has written. */
   readonly image: string;
+  /** The loopback port of Marathon's API. Without it, a control plane starts no first node. */
+  readonly apiPort?: number;
   /** More variables for every task, such as a PATH with etcd-mesos and node. */
   readonly env: Readonly<Record<string, string>>;
 }
@@ -183,7 +185,7 @@ function taskInfoOf(
   { app, hostname, isolated }: Launch,
   numbers: readonly number[],
   offer: Offer,
-  { programs, secrets, image, env }: MarathonOptions,
+  { programs, secrets, image, env, apiPort }: MarathonOptions,
 ): TaskInfo {
   const host = hostOf(hostname, isolated);
   const ports = app.portDefinitions.map(({ name }, at) => ({
@@ -191,11 +193,14 @@ function taskInfoOf(
     number: numbers[at] ?? 0,
     protocol: 'tcp',
   }));
+  const apiUrl = apiPort === undefined ? '' : `http://${isolated ? HUB_ADDRESS : '127.0.0.1'}:${apiPort}`;
   const variables = {
     ...env,
     ...app.env,
     ...Object.fromEntries(ports.map(({ name, number }) => [`PORT_${name.toUpperCase()}`, `${number}`])),
     HOST: hostname,
+    KUBE_MARATHON_URL: app.env['KUBE_MARATHON_URL'] ? apiUrl : '',
+    MARATHON_APP_ID: `/${partsOf(app.id).join('/')}`,
     MARATHON_APP_RESOURCE_CPUS: app.cpus.toFixed(3),
     MARATHON_APP_RESOURCE_MEM: app.mem.toFixed(1),
     // Apache Mesos sets this.

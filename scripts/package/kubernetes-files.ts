@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { VERSION } from '../../src/base/build.ts';
+import { withFirstNode } from './first-node.ts';
 
 /* The companion packages, which run a Kubernetes control plane and its nodes. Their files are written by hand. */
 
@@ -47,25 +48,31 @@ type Files = Readonly<Record<string, string>>;
 const isTunnelServer = (name: string): boolean => name === TUNNEL_PROGRAMS[0];
 
 /** Returns the files of the control plane's folder in a Universe, by name. */
-export function kubernetesFiles({ url, image, kubernetes }: Places): Files {
+export function kubernetesFiles(places: Places): Files {
+  const { url, image, kubernetes } = places;
   const optional = kubernetes === undefined ? [] : ['kubectl', ...kubernetes.extras.filter(isTunnelServer)];
   const uris = {
     'control-plane': `${url}/kubernetes/${path.basename(CONTROL_PLANE_SCRIPT)}`,
     ...urisOf(url, [...CONTROL_PLANE_PROGRAMS, ...optional]),
+    ...(kubernetes && nodeUrisOf(places)),
   };
-  return filesOf('kubernetes', {
+  const files = filesOf('kubernetes', {
     assets: { uris, container: { docker: { 'etcd-mesos': image } } },
     cli: kubernetes && cliResource(`${url}/${KUBECTL_ZIP}`, kubernetes.cliSha256),
   });
+  return withFirstNode(files, kubernetesNodeFiles(places));
 }
 
 /** Returns the files of the nodes' folder in a Universe, by name. */
-export function kubernetesNodeFiles({ url, kubernetes }: Places): Files {
-  const uris = {
+export function kubernetesNodeFiles(places: Places): Files {
+  return filesOf('kubernetes-node', { assets: { uris: nodeUrisOf(places) } });
+}
+
+function nodeUrisOf({ url, kubernetes }: Places): Files {
+  return {
     node: `${url}/kubernetes/${path.basename(NODE_SCRIPT)}`,
     ...urisOf(url, [...NODE_PROGRAMS, ...(kubernetes?.extras ?? []).filter((name) => !isTunnelServer(name))]),
   };
-  return filesOf('kubernetes-node', { assets: { uris } });
 }
 
 /** Describes the zip of a subcommand for resource.json. */

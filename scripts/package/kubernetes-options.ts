@@ -70,9 +70,14 @@ export function kubernetesOptionsOf(secrets: string, { setup, options, usesStore
     kubernetes: { 'etcd-mesos-framework-name': setup.options.frameworkName, 'etcd-tls': true },
     ...(master !== undefined && { mesos: { master } }),
   };
+  const nodes = complete('kubernetes-node', 'node', {});
+  const fromKeys = {
+    kubernetes: existsSync(path.join(secrets, 'encryption.key')) ? { 'encryption-key': true } : {},
+    node: { 'secrets-directory': settingsOf(nodes)['node.secrets-directory'] ?? '' },
+  };
   return {
-    kubernetes: complete('kubernetes', 'kubernetes', toEtcd),
-    'kubernetes-node': complete('kubernetes-node', 'node', {}),
+    kubernetes: complete('kubernetes', 'kubernetes', merge(toEtcd, fromKeys)),
+    'kubernetes-node': nodes,
   };
 }
 

@@ -22,7 +22,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Set up on Mesos:': ['init', 'start', 'check', 'permissions', 'move-in', 'uninstall'],
   'Inspect:': ['describe', 'status', 'endpoints', 'space', 'debug', 'diagnostics'],
   'Back up and recover:': ['backup', 'restore', 'recover', 'recovery', 'drill'],
-  'Run a process:': ['scheduler', 'proxy', 'run-member', 'local'],
+  'Run a process:': ['scheduler', 'proxy', 'run-member', 'control-plane', 'local'],
 };
 
 export const groupOf = (name: string): string =>
@@ -167,6 +167,12 @@ export const COMMANDS: readonly CommandEntry[] = [
     summary: 'Supervise one etcd process; the scheduler starts this in a Mesos task',
     isService: true,
     load: () => import('./run-member.ts'),
+  },
+  {
+    name: 'control-plane',
+    summary: 'Claim a prefix, or keep the first node; the package kubernetes runs this in its task',
+    isService: true,
+    load: () => import('./control-plane.ts'),
   },
   {
     name: 'local',

@@ -15,6 +15,7 @@ import { ZooKeeperError } from '../zookeeper/errors.ts';
 import { ArtifactError } from './artifact/artifact-contents.ts';
 import { EtcdAccessError } from './http/etcd-access-error.ts';
 import { SchedulerClientError } from './http/scheduler-client.ts';
+import { ControlPlaneError } from './kubernetes/control-plane-error.ts';
 import { systemErrorHint } from './machine/system-error.ts';
 import { StartError } from './start-error.ts';
 import { LocalTrialError } from './trial/local-trial-error.ts';
@@ -46,6 +47,7 @@ export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
 export function exitCodeOf(error: unknown): ExitCode {
   if (error instanceof OptionsError || error instanceof EtcdAccessError) return EXIT.badOptions;
+  if (error instanceof ControlPlaneError) return EXIT.badOptions;
   if (error instanceof StartError) return START_CODES[error.code];
   if (error instanceof SchedulerError) return SCHEDULER_CODES[error.code];
   if (error instanceof MesosError) return mesosCode(error);

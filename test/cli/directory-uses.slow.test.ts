@@ -116,7 +116,7 @@ const AS_SCHEDULER = ['scheduler', 'check', 'permissions', 'status --direct', 'd
 const paths = below(await programOf())
   .filter(({ commands }) => commands.length === 0)
   .map(pathOf);
-const WITHOUT = paths.filter((path) => /^(local|run-member)/.test(path));
+const WITHOUT = paths.filter((path) => /^(local|run-member|control-plane)/.test(path));
 const special = [...TAKEN.keys(), ...AS_SCHEDULER, ...WITHOUT, 'backup undo', 'backup copy'];
 
 describe('with --config', () => {

@@ -29,6 +29,16 @@ test('--complete gives an older cluster the files for nodes, without a key of th
   expect(certificate.checkPrivateKey(createPrivateKey(pem))).toBe(true);
 });
 
+test('only a new directory gets a key for Secrets', (context) => {
+  skipWithout(context, 'openssl', 'bash');
+  const secrets = makeSecrets(temporaryDirectory(context), 'secrets');
+  const file = join(secrets, 'encryption.key');
+  expect(Buffer.from(readFileSync(file, 'utf8'), 'base64')).toHaveLength(32);
+
+  rmSync(file);
+  expect([complete(secrets).status, existsSync(file)]).toEqual([0, false]);
+});
+
 test('--complete refuses a wrong or missing key of the CA, and leaves no broken certificate', (context) => {
   skipWithout(context, 'openssl', 'bash');
   const secrets = makeSecrets(temporaryDirectory(context), 'secrets');
@@ -71,7 +81,7 @@ test('node.sh lists all that its host lacks, and changes nothing', (context) => 
   };
   const { status, stderr } = spawnSync(programOf('node.sh'), { cwd, env });
   expect([status, `${stderr}`]).toEqual([
-    2,
+    3,
     expect.stringMatching(/it has 1\.4\.12\nPID and cgroup namespaces/),
   ]);
   expect(existsSync(env.KUBE_NODE_DIR)).toBe(false);
@@ -83,11 +93,43 @@ test.for([
   [{ KUBE_MESOS_MASTER: 'zk://master.example:2181/mesos' }, 'not a zk:// address'],
   [{ KUBE_API_SERVERS: 'https://api.example' }, 'takes HOST:PORT'],
   [{ KUBE_API_SERVERS: 'api.example:6443', KUBE_POD_NETWORK: 'flannel' }, 'must be routes or plugin'],
-  [{ KUBE_API_SERVERS: 'a.example:6443,b.example:6443' }, 'secrets/ca.crt is missing'],
 ] as const)('with %j, node.sh says: %s', ([variables, message], context) => {
   skipWithout(context, 'bash');
   const options = { cwd: temporaryDirectory(context), env: { PATH: '/usr/bin:/bin', ...variables } };
   const { status, stderr } = spawnSync(programOf('node.sh'), options);
+  expect([status, `${stderr}`]).toEqual([2, expect.stringContaining(message)]);
+});
+
+test('a node without its keys, or with those of another service, says which command delivers them', (context) => {
+  skipWithout(context, 'openssl', 'bash');
+  const cwd = temporaryDirectory(context);
+  const secrets = join(makeSecrets(cwd, 'secrets'), 'node');
+  writeFileSync(join(secrets, 'service-name'), '/other\n');
+
+  for (const [KUBE_SECRETS_DIR, message] of [
+    [cwd, /ca.crt is missing.*etcd-mesos deliver/],
+    [secrets, /belong to the service \/other, not to \/kubernetes.*etcd-mesos deliver/],
+  ] as const) {
+    const env = {
+      PATH: '/usr/bin:/bin',
+      KUBE_API_SERVERS: 'a.example:6443,b.example:6443',
+      KUBE_SECRETS_DIR,
+    };
+    const { status, stderr } = spawnSync(programOf('node.sh'), { cwd, env });
+    expect([status, `${stderr}`]).toEqual([4, expect.stringMatching(message)]);
+  }
+});
+
+test.for([
+  ['service-name', '/other\n', 'belong to the service /other, not to /kubernetes'],
+  ['encryption.key', '', 'does not hold 32 bytes'],
+] as const)('a control plane refuses a wrong %s', ([file, text, message], context) => {
+  skipWithout(context, 'openssl', 'bash');
+  const cwd = temporaryDirectory(context);
+  writeFileSync(join(makeSecrets(cwd, 'secrets'), file), text);
+
+  const env = { PATH: '/usr/bin:/bin', ETCD_MESOS_FRAMEWORK_NAME: 'etcd', MARATHON_APP_ID: '/kubernetes' };
+  const { status, stderr } = spawnSync(programOf('control-plane.sh'), { cwd, env });
   expect([status, `${stderr}`]).toEqual([2, expect.stringContaining(message)]);
 });
 
@@ -109,7 +151,7 @@ test.for([
       'kubectl',
       'konnectivity-server',
     ])
-      script(name, '[ "$2" = status ] || exec sleep 60');
+      script(name, '[ "$2" = status ] || [ "$2" = claim ] || exec sleep 60');
     script('kube-apiserver', 'echo unknown flag >&2; exit 1');
     const env = { PATH: '/usr/bin:/bin', ETCD_MESOS_FRAMEWORK_NAME: 'etcd', ...variables };
     const { status, stderr } = spawnSync(programOf('control-plane.sh'), { cwd, env, timeout: 60_000 });

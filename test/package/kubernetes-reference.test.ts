@@ -21,6 +21,7 @@ import { temporaryDirectory } from '../proxy/proxy-process.ts';
 test('the example apps and resource.json are up to date', async () => {
   const app = renderKubernetes({
     kubernetes: { 'secrets-directory': '/etc/kubernetes/secrets', 'etcd-tls': true },
+    node: { enabled: false },
   });
   await expect(`${JSON.stringify(app, null, 2)}\n`).toMatchFileSnapshot(
     '../../examples/kubernetes/marathon.json',

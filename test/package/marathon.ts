@@ -136,7 +136,7 @@ class KeptApp<A extends App, T extends Task> {
     return this.app.constraints.every(([, operator, pattern]) =>
       operator === 'UNIQUE'
         ? this.instances.every((one) => one.host !== host)
-        : new RegExp(`^(${pattern})$`).test(host),
+        : new RegExp(`^(${pattern})$`).test(host) === (operator === 'LIKE'),
     );
   }
 
@@ -253,9 +253,13 @@ export function keepApps<A extends App, T extends Task>(
     },
     remove: async (id) => {
       const kept = apps.get(absolute(id));
-      kept?.update({ ...kept.app, instances: 0 });
-      await until(`the end of ${id}`, DEPLOYMENT_MS_MAX, () => kept?.isDeployed() ?? true);
+      // Marathon forgets the app before its tasks have ended.
       apps.delete(absolute(id));
+      kept?.update({ ...kept.app, instances: 0 });
+      await until(`the end of ${id}`, DEPLOYMENT_MS_MAX, () => {
+        kept?.step();
+        return kept?.isDeployed() ?? true;
+      });
     },
     answer: (path) => {
       if (path === '/v2/apps')

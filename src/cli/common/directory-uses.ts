@@ -82,6 +82,7 @@ export const DIRECTORY_USES: Readonly<Record<string, DirectoryUse>> = {
   describe: [],
   local: 'none',
   'run-member': 'none',
+  'control-plane': 'none',
 };
 
 /** Fits the parts to a follower's directory. A command that keeps `connection` says that it needs a scheduler. */

@@ -1,14 +1,20 @@
 import { printable } from '../../base/printable-text.ts';
-import { findControlPlane } from '../../runtime/dcos/control-plane.ts';
+import { prepareKubectl } from '../../runtime/dcos/kubectl-checks.ts';
 import { configuredCluster } from '../../runtime/http/dcos-settings.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { reportFailure } from '../failure.ts';
 
-/* The program that `kubectl.sh` runs first. It prints the URL of kube-apiserver. */
+/* The program that `kubectl.sh` runs first, with the path of kubectl. It prints the URL of kube-apiserver. */
 
 try {
-  const app = process.env['DCOS_KUBECTL_SERVICE_NAME'] || 'kubernetes';
-  const url = await findControlPlane(await configuredCluster(process.env), app, (notice) => {
-    for (const line of notice.split('\n')) process.stderr.write(`dcos kubectl: ${printable(line)}\n`);
+  const url = await prepareKubectl({
+    cluster: await configuredCluster(process.env),
+    app: process.env['DCOS_KUBECTL_SERVICE_NAME'] || 'kubernetes',
+    kubectl: process.argv[2] ?? 'kubectl',
+    clock: createSystemClock(),
+    warn: (notice) => {
+      for (const line of notice.split('\n')) process.stderr.write(`dcos kubectl: ${printable(line)}\n`);
+    },
   });
   // Do not wait for the copies that have not answered.
   process.stdout.write(`${url}\n`, () => process.exit(0));

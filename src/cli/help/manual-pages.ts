@@ -38,6 +38,7 @@ const PAGES: Readonly<Record<string, readonly string[]>> = {
   scheduler: ['docs/configure.md', 'docs/reference/options.md'],
   proxy: ['docs/proxy.md'],
   'run-member': ['docs/reference/members.md'],
+  'control-plane': ['docs/reference/kubernetes-scripts.md'],
   local: ['docs/try.md'],
 };
 

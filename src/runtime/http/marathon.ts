@@ -107,7 +107,12 @@ export async function probe(url: string): Promise<number | null> {
   return response?.status ?? null;
 }
 
-async function ask<T>(cluster: DcosCluster, app: string, part: string, schema: z.ZodType<T>): Promise<T> {
+export async function ask<T>(
+  cluster: DcosCluster,
+  app: string,
+  part: string,
+  schema: z.ZodType<T>,
+): Promise<T> {
   const id = app.replace(/^\//, '').split('/').map(encodeURIComponent).join('/');
   const { status, text } = await askDcos(
     cluster,

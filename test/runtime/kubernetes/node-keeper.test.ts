@@ -1,0 +1,189 @@
+import { expect, type TestContext, test } from 'vitest';
+import {
+  type KubernetesApp,
+  renderKubernetes,
+  renderKubernetesNode,
+} from '../../../scripts/package/kubernetes-app.ts';
+import { EXAMPLE_DOWNLOADS } from '../../../scripts/package/universe-files.ts';
+import { createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
+import { shownAppSchema } from '../../../src/runtime/kubernetes/first-node-app.ts';
+import { NodeKeeper } from '../../../src/runtime/kubernetes/node-keeper.ts';
+import { explainMissingNode } from '../../../src/runtime/kubernetes/node-notice.ts';
+import { RETRY_MS, UNPLACED_MS } from '../../../src/runtime/kubernetes/node-search.ts';
+import { keepApps, type Task } from '../../package/marathon.ts';
+import { serveMarathon } from '../../package/marathon-api.ts';
+import { clock, until } from '../../wait.ts';
+
+const PLANE = '/team/kube';
+const NODE = '/team/kube-first-node';
+const WAIT_MS = 60_000;
+
+const planeWith = (node: object = {}, kubernetes: object = {}): KubernetesApp =>
+  renderKubernetes({
+    kubernetes: { name: 'team/kube', 'hostname-pattern': 'keys\\.[12]', ...kubernetes },
+    node,
+  });
+
+/** Marathon tries the hosts in their order. */
+async function startSite(context: TestContext, hosts: string[], exitCodes = new Map<string, number>()) {
+  const apps = keepApps<KubernetesApp, Task & { end(state: string): void }>(context, {
+    hosts: () => hosts,
+    passes: () => Promise.resolve(true),
+    launch: ({ id }, host) => {
+      const { promise: ended, resolve } = Promise.withResolvers<Awaited<Task['ended']>>();
+      const code = NODE.endsWith(id) ? exitCodes.get(host) : undefined;
+      if (code !== undefined)
+        resolve({ state: 'TASK_FAILED', message: `Command exited with status ${code}` });
+      const end = (state: string): void => resolve({ state });
+      return Promise.resolve({
+        host,
+        ports: [1, 2],
+        ended,
+        end,
+        kill: () => Promise.resolve(end('TASK_KILLED')),
+      });
+    },
+  });
+  const transport = createHttpTransport();
+  context.onTestFinished(() => transport.close());
+
+  let nowMs = 0;
+  const said: string[] = [];
+  const keeper = new NodeKeeper({
+    marathonUrl: `http://127.0.0.1:${await serveMarathon(context, apps)}`,
+    appId: PLANE,
+    transport,
+    clock: { ...clock, monotonicMs: () => nowMs },
+    say: (line) => said.push(line),
+  });
+  const shown = () => shownAppSchema.safeParse(apps.answer(`/v2/apps${NODE}`)).data?.app ?? null;
+  const stepUntil = <T>(what: string, find: () => T) =>
+    until(what, WAIT_MS, async () => {
+      await keeper.step();
+      return find();
+    });
+
+  return {
+    apps,
+    keeper,
+    said,
+    shown,
+    stepUntil,
+    install: async (app = planeWith()): Promise<void> => {
+      apps.put(app);
+      await apps.deployed(PLANE);
+    },
+    placed: async (): Promise<string | undefined> =>
+      (await stepUntil('a node', () => apps.running(NODE)[0]))?.host,
+    pass: async (durationMs: number): Promise<void> => {
+      await keeper.step();
+      nowMs += durationMs;
+      await keeper.step();
+    },
+  };
+}
+
+test('the first node is the app of kubernetes-node, with the options of the section node', () => {
+  const node = { cpus: 3, labels: 'a=b', 'secrets-directory': '/etc/node keys' };
+  const first = JSON.parse(planeWith(node).env['FIRST_NODE_APP'] ?? '') as unknown;
+  const added = renderKubernetesNode({
+    node: { ...node, name: NODE.slice(1), 'control-plane': 'team/kube' },
+  });
+
+  expect(first).toEqual({ ...added, env: { ...added.env, KUBE_MARATHON_URL: 'http://leader.mesos:8080' } });
+  expect(() => planeWith({ 'kubelet-args': '", "a": "' })).toThrow('node.kubelet-args');
+  expect(renderKubernetes({}, { ...EXAMPLE_DOWNLOADS, kubernetes: undefined }).env['FIRST_NODE_APP']).toBe(
+    '',
+  );
+});
+
+test('the node keeps off the agents with the keys, also when its host dies', async (context) => {
+  const hosts = ['keys.1', 'keys.2', 'a', 'b'];
+  const site = await startSite(context, hosts);
+  await site.install();
+  expect(await site.placed()).toBe('a');
+
+  const [task] = site.apps.running(NODE);
+  hosts.splice(2, 1);
+  task?.end('TASK_UNREACHABLE');
+  await task?.ended;
+  expect(
+    await site.stepUntil('another host', () => site.apps.running(NODE).find(({ host }) => host !== 'a')),
+  ).toMatchObject({
+    host: 'b',
+  });
+});
+
+test.for([
+  [['keys.1', 'keys.2'], 1, 'keys.2'],
+  [['keys.1'], 2, 'keys.1'],
+] as const)('with only %j, it comes nearer after %i waits', async ([hosts, waits, host], context) => {
+  const site = await startSite(context, [...hosts]);
+  await site.install();
+  await site.keeper.step();
+
+  for (let wait = 0; wait < waits; wait += 1) {
+    expect(site.apps.running(NODE)).toEqual([]);
+    await site.pass(UNPLACED_MS);
+  }
+  expect(await site.placed()).toBe(host);
+});
+
+test('unfit agents are passed over and named, and get another try', async (context) => {
+  const exitCodes = new Map([
+    ['10.0.0.1', 3],
+    ['10.0.0.2', 4],
+  ]);
+  const site = await startSite(context, ['keys.1', ...exitCodes.keys()], exitCodes);
+  await site.install(planeWith({ 'hostname-pattern': '10\\..*' }));
+  await site.stepUntil('both refusals', () => site.shown()?.constraints.join().includes('0\\.2'));
+
+  expect(explainMissingNode(PLANE, site.shown())).toMatch(
+    /10.0.0.1 lacks .*containerd.*dcos task log --completed team_kube-first-node\S+ stderr\n.*10.0.0.2 lacks the keys.*\n.*waits for an agent/,
+  );
+
+  exitCodes.delete('10.0.0.2');
+  for (const waitMs of [UNPLACED_MS, UNPLACED_MS, RETRY_MS]) await site.pass(waitMs);
+  expect(await site.placed()).toBe('10.0.0.2');
+});
+
+test('only a change of the node’s own options restarts it', async (context) => {
+  const site = await startSite(context, ['keys.1', 'a']);
+  await site.install();
+  await site.placed();
+  const version = site.shown()?.version;
+
+  await site.install(planeWith({}, { mem: 4096 }));
+  await site.pass(RETRY_MS);
+  expect(site.shown()?.version).toBe(version);
+
+  await site.install(planeWith({ mem: 2048 }));
+  await site.keeper.step();
+  expect(site.shown()).toMatchObject({ mem: 2048 });
+
+  await site.install(planeWith({ enabled: false }));
+  await site.keeper.step();
+  expect(site.shown()).toBeNull();
+});
+
+test('a control plane that is stopped removes the node only if it was uninstalled', async (context) => {
+  const site = await startSite(context, ['keys.1']);
+  await site.install();
+  await site.keeper.run(AbortSignal.abort());
+  expect(site.shown()).not.toBeNull();
+
+  await site.apps.remove(PLANE);
+  await site.keeper.run(AbortSignal.abort());
+  expect(site.apps.answer('/v2/apps')).toEqual({ apps: [] });
+});
+
+test('somebody else’s app of that name is left alone', async (context) => {
+  const site = await startSite(context, ['keys.1']);
+  site.apps.put(renderKubernetesNode({ node: { name: NODE.slice(1), cpus: 7 } }));
+  await site.pass(0);
+  await site.install();
+  await site.pass(RETRY_MS);
+
+  expect(site.shown()).toMatchObject({ cpus: 7 });
+  expect(site.said).toEqual([expect.stringContaining('somebody else has created')]);
+});
