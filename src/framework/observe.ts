@@ -212,6 +212,8 @@ export function observe(input: {
   readonly drill?: Observation['drill'];
 }): Observation {
   const { record, view, offers, wallMs } = input;
+  const tasks = taskEvidenceOf(view, record, wallMs);
+  const unreachable = record.seats.filter(({ task }) => tasks.get(task)?.kind === 'unreachable');
   return {
     wallMs,
     monotonicMs: input.monotonicMs,
@@ -221,11 +223,15 @@ export function observe(input: {
       subscribed: view.subscribed,
       pingTimeoutMs: view.pingTimeoutMs,
       unanswered: new Set(unansweredTasks(view, record).map(({ task }) => task)),
-      tasks: taskEvidenceOf(view, record, wallMs),
+      tasks,
       offered: offeredSeats(offers, record, input.role),
       agentsGone: agentsGoneOf(view, record),
       markedGone: view.markedGone,
-      maintenance: maintenanceAhead(view.maintenance, input),
+      maintenance: maintenanceAhead(
+        view.maintenance,
+        input,
+        unreachable.map(({ agentId }) => agentId),
+      ),
       strays: input.strays,
       refused: input.refused,
     },

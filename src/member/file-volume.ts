@@ -4,6 +4,7 @@ import * as z from 'zod';
 import { logPosition, slotName } from '../protocol/identifiers.ts';
 import { TARBALL_LAYOUT } from '../protocol/tarball-layout.ts';
 import { DRAFT_SUFFIX, syncDirectory, writeSynced } from './durable-file.ts';
+import { isDataEmpty } from './received-data.ts';
 import {
   adoptDraft,
   markDraft,
@@ -124,6 +125,10 @@ export function createFileVolume(path: string, options: FileVolumeOptions = {}):
         if (!(await isLogOf(walRoot, epoch, await readIdentityOf(epoch)))) return 'absent';
         return (await holdsLog(logOf(walRoot, epoch))) ? 'present' : 'empty';
       }),
+    isEmpty: async (epoch) => {
+      const log = walRoot === null ? join(dataOf(epoch), 'member', 'wal') : logOf(walRoot, epoch);
+      return await io(dataOf(epoch), async () => await isDataEmpty(dataOf(epoch), log));
+    },
     readRecoveryFiles: async (epoch) => await io(root, async () => await readRecoveryFiles(roots(), epoch)),
     markDraft: async (draft) => await io(root, async () => await markDraft(roots(), draft)),
     adoptDraft: async (identity) => await io(root, async () => await adoptDraft(roots(), identity)),

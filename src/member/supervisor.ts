@@ -140,6 +140,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
       while (!signal.aborted) {
         await clock.sleep(VOLUME_RETRY_MS, signal);
         if (credentials !== undefined) await credentials.restoreFiles();
+        await volume.readEmptiness();
         // Keep rechecking an empty volume, because its disk may not have been mounted yet.
         const isOpen = volume.known.trouble === null && volume.known.identity !== null;
         if (isOpen || !isEtcdDown() || signal.aborted) continue;
@@ -164,7 +165,7 @@ function draftOf(
   { launch, build, warnings, killSelf, freeBytes }: SupervisorOptions,
   { volume, etcd, work, jobs }: Parts,
 ): StatusDraft {
-  const { fence, identity, floor, isOutvoted, trouble, dataTrouble, writeTrouble } = volume.known;
+  const { fence, identity, floor, isEmpty, isOutvoted, trouble, dataTrouble, writeTrouble } = volume.known;
   const worst = trouble ?? dataTrouble;
   const etcdStatus = etcd.status();
   return {
@@ -180,6 +181,7 @@ function draftOf(
     fence: fence ?? { epoch: 0, generation: 0 },
     identity: identity === null ? null : publicIdentity(identity),
     floor,
+    ...(isEmpty && { isEmpty }),
     isOutvoted,
     warnings: [...warnings],
     freeBytes: freeBytes(),

@@ -31,6 +31,8 @@ export interface KnownVolume {
   readonly data: DataState;
   /** True once a WAL has been seen in this data directory. If the WAL then disappears, data was lost (invariant S5). */
   readonly logSeen: boolean;
+  /** Whether the last look has found that a started etcd has no data yet. `false` if that is unknown. */
+  readonly isEmpty: boolean;
   /** The highest Raft log position saved in floor.json. Positions are saved before they are reported (invariant S4). */
   readonly floor: LogPosition | null;
   /** Whether a majority of the voters had other data (rule E9). */
@@ -49,6 +51,7 @@ const NOTHING_KNOWN: KnownVolume = {
   identity: null,
   data: 'absent',
   logSeen: false,
+  isEmpty: false,
   floor: null,
   isOutvoted: false,
   trouble: null,
@@ -112,6 +115,17 @@ export class VolumeState {
   /** Rechecks whether the WAL exists. Never rejects. Errors are recorded in {@link KnownVolume.trouble}. */
   async readData(): Promise<void> {
     await this.#read('data directory unusable', async () => await this.#readDataState());
+  }
+
+  /** Rechecks {@link KnownVolume.isEmpty}. Never rejects. */
+  async readEmptiness(): Promise<void> {
+    const { identity, floor } = this.#known;
+    // A read that hangs or fails proves nothing.
+    this.#note({ isEmpty: false });
+    if (identity?.started !== true || floor !== null) return;
+
+    const isEmpty = await this.#options.volume.isEmpty(identity.epoch).catch(() => false);
+    this.#note({ isEmpty });
   }
 
   noteDataProblem(

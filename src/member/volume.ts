@@ -54,6 +54,8 @@ export interface MemberVolume {
    * WAL are ignored.
    */
   dataState(epoch: number): Promise<'absent' | 'empty' | 'present'>;
+  /** Whether etcd has neither a log entry nor any part of a snapshot. */
+  isEmpty(epoch: number): Promise<boolean>;
   /** @param epoch the member's current epoch, or 0 if it has none */
   readRecoveryFiles(epoch: number): Promise<RecoveryFiles>;
   /** Records that the data directory written by `RecoveryDisk.writeDraft` is complete. */

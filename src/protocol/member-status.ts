@@ -181,6 +181,8 @@ export const memberStatusSchema = z.object({
   compactionHash: kvHashSchema.optional(),
   /** The Raft index of the last snapshot that this supervisor has seen etcd receive from a leader, if any. */
   snapshotIndex: uint64Text.optional(),
+  /** Set if etcd has been started, and its files were just seen to hold no log entry and no part of a snapshot. */
+  isEmpty: z.literal(true).optional(),
   /** Whether the data of `identity` is marked as outvoted. Absent if the supervisor is too old for that mark. */
   isOutvoted: z.boolean().optional(),
   /**

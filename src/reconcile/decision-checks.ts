@@ -5,6 +5,7 @@ import type { Seat } from '../protocol/record/seat.ts';
 import type { Action, Decision } from './decision.ts';
 import { isVolumeGone, objectionToDestroying, type Target } from './destruction.ts';
 import { consequencesOf, isCorrupt } from './losses.ts';
+import { hasNeverServed } from './members/empty-learner.ts';
 import { isServing, memberOf } from './members/membership.ts';
 import type { Observation } from './observation.ts';
 import { isSurplus } from './pass.ts';
@@ -219,7 +220,7 @@ const earlyRelease: Check = ({ before, seen, decision: { listed }, after }) => {
       return `seat ${seat.id} would be released before a quorum has confirmed the member list`;
     const isUnneeded = leaving?.lost?.cause === 'surplus' || isSurplus({ record: after }, seat.slot);
     const isReplaced = after.seats.some((other) => other.slot === seat.slot && isServing(listed, other));
-    return isUnneeded || isReplaced
+    return isUnneeded || isReplaced || hasNeverServed(leaving ?? seat)
       ? null
       : `seat ${seat.id} would be released before the replacement for ${seat.slot} has become a voter`;
   });

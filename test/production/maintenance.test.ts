@@ -3,6 +3,7 @@ import type { Seat } from '../../src/protocol/record/seat.ts';
 import { isRealMesos } from '../mesos-under-test.ts';
 import { skipWithout } from '../needs.ts';
 import { clock, until } from '../wait.ts';
+import { drainingMachine, isAccepted } from './machines.ts';
 import {
   expectOthersUnchanged,
   expectSameMembers,
@@ -38,26 +39,10 @@ const scheduleMaintenance = async (...seats: readonly Seat[]): Promise<void> =>
     durationMs: DURATION_MS,
   });
 
-/** Fetches a machine's maintenance status, including the framework's responses to inverse offers. */
-async function drainingMachine(hostname: string): Promise<DrainingMachine | undefined> {
-  const response = (await trial.callMaster({ type: 'GET_MAINTENANCE_STATUS' })) as MaintenanceStatus;
-  const machines = response.get_maintenance_status.status.draining_machines ?? [];
-  return machines.find(({ id }) => id.hostname === hostname);
-}
-interface DrainingMachine {
-  readonly id: { readonly hostname: string; readonly ip: string };
-  readonly statuses?: readonly { readonly status: string }[];
-}
-interface MaintenanceStatus {
-  readonly get_maintenance_status: {
-    readonly status: { readonly draining_machines?: readonly DrainingMachine[] };
-  };
-}
-
 /** Starts the maintenance. The local Mesos lacks START_MAINTENANCE, so its agent is shut down instead. */
 async function takeDown(seat: Seat): Promise<void> {
   if (!isRealMesos) return await trial.mesos.shutDownAgent(trial.agentOf(seat));
-  const machine = await drainingMachine(seat.hostname);
+  const machine = await drainingMachine(trial, seat.hostname);
   await trial.callMaster({ type: 'START_MAINTENANCE', start_maintenance: { machines: [machine?.id] } });
 }
 
@@ -102,10 +87,9 @@ test('a member moves off an agent scheduled for maintenance, then the inverse of
   expect(successor.id).not.toBe(old.id);
   expect(after.voters.get('etcd-1')).not.toBe(formed.voters.get('etcd-1'));
   expectOthersUnchanged(formed, after, 'etcd-1');
-  await until('the framework accepts the maintenance', PHASE_MS_MAX, async () => {
-    const machine = await drainingMachine(old.hostname);
-    return machine?.statuses?.some(({ status }) => status === 'ACCEPT') === true;
-  });
+  await until('the framework accepts the maintenance', PHASE_MS_MAX, async () =>
+    isAccepted(await drainingMachine(trial, old.hostname)),
+  );
   await expectMoves(1);
   expectOneAtATime(await watch.stop());
 

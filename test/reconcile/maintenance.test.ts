@@ -69,3 +69,15 @@ it('no member is replaced for maintenance while another is down', () => {
   expect(seatOf(world, 'etcd-2').lost?.cause).toBe('agent-gone');
   expect(seatOf(world, 'etcd-1').lost).toBeNull();
 });
+
+it('a move that waits for an agent gives way to a member whose maintenance has become the first', () => {
+  const world = wholeWorld();
+  world.offersFit = false;
+  announce(world, 'etcd-1');
+  world.step();
+
+  world.maintenance.set(seatOf(world, 'etcd-2').agentId, world.nowMs);
+  world.step();
+  expect(seatOf(world, 'etcd-1').lost).toBeNull();
+  expect(seatOf(world, 'etcd-2').lost?.cause).toBe('maintenance');
+});

@@ -11,6 +11,7 @@ import { ROLLOUT_FAULTS } from './faults-of-rollouts.ts';
 import { SCALING_FAULTS } from './faults-of-scaling.ts';
 import { RECORD_FAULTS, SCHEDULER_FAULTS, ZOOKEEPER_FAULTS } from './faults-of-schedulers.ts';
 import { SPACE_FAULTS } from './faults-of-space.ts';
+import { SPARE_FAULTS } from './faults-of-spares.ts';
 import type { SimStorage } from './sim-config.ts';
 import type { World } from './world.ts';
 
@@ -28,6 +29,7 @@ export const FAULTS: readonly Fault[] = [
   ...SCALING_FAULTS,
   ...POD_COMMANDS,
   ...MOVE_FAULTS,
+  ...SPARE_FAULTS,
   ...CLOCK_FAULTS,
   ...SPACE_FAULTS,
   ...ROLLOUT_FAULTS,

@@ -132,6 +132,8 @@ export function createInvariants(options: InvariantsOptions): Invariants {
   /** Cluster/member → its slot. */
   const slots = new Map<string, string>();
   const removals = new Map<string, number>();
+  /** The cluster/member keys of members that were removed before they had a vote. */
+  const removedLearners = new Set<string>();
   /** Seat → the time since which the seat has been continuously reachable. */
   const reachableSince = new Map<string, number>();
   const lastReachable = new Map<string, number>();
@@ -329,6 +331,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     checkChange(leader, payload, { before, after: votersOf(state), wasLearner: member?.isLearner === true });
     checkIntent(payload, member?.peerUrl ?? null);
     if (payload.kind === 'remove') removals.set(`${clusterId}/${payload.memberId}`, clock.monotonicMs());
+    if (member?.isLearner === true) removedLearners.add(`${clusterId}/${member.id}`);
     if (payload.kind === 'promote') checkPromotion(leader, payload.memberId);
     if (payload.kind === 'remove' && member?.isLearner === false) checkSuccessor(payload.memberId);
   };
@@ -523,6 +526,8 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     // A surplus member needs no replacement. If its slot is needed again, a new member is created on another seat.
     if (isSurplus || slot === undefined || Number(slot.split('-').at(-1)) >= size) return;
     if (leaving.some(({ seat }) => seat.host === host && options.wasDiscarded(seat.id))) return;
+    // No write has ever depended on a learner (rule E4).
+    if (removedLearners.has(`${data.clusterId}/${data.memberId}`)) return;
     // The replacement need not be healthy now, because invariant S3 already checked that it had caught up.
     const replaced = voters.some((id) => slots.get(`${data.clusterId}/${id}`) === slot);
     require(replaced, 'S8', () =>

@@ -48,10 +48,15 @@ interface Contents {
   readonly data: Map<number, 'empty' | 'present'>;
 }
 
-/** @param options.dataPresent reports whether a directory contains a raft log, e.g. by asking the etcd model. */
-export function createMemoryDisk(
-  options: { readonly path?: string; readonly dataPresent?: (directory: string) => boolean } = {},
-): MemoryDisk {
+export interface MemoryDiskOptions {
+  readonly path?: string;
+  /** Reports whether a directory contains a raft log, e.g. by asking the etcd model. */
+  readonly dataPresent?: (directory: string) => boolean;
+  /** Reports whether that log has an entry, or a snapshot is arriving. */
+  readonly hasReceived?: (directory: string) => boolean;
+}
+
+export function createMemoryDisk(options: MemoryDiskOptions = {}): MemoryDisk {
   const path = options.path ?? '/volume';
   let contents: Contents | null = emptyContents();
   let full = false;
@@ -101,6 +106,10 @@ export function createMemoryDisk(
       if (options.dataPresent === undefined) return state;
       if (options.dataPresent(dataDirectory(epoch))) return 'present';
       return state === 'absent' ? 'absent' : 'empty';
+    },
+    isEmpty: async (epoch) => {
+      const hasLog = read().data.get(epoch) === 'present';
+      return !(options.hasReceived?.(dataDirectory(epoch)) ?? hasLog);
     },
     ...recoveryMethods(read, write),
     dataDirectory,

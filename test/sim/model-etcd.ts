@@ -14,6 +14,7 @@ import { type EtcdCommandLine, parseEtcdCommandLine, portOf, schemeOf } from './
 import { hashOf } from './model-backend.ts';
 import { differsFrom, mismatchLineOf } from './model-corruption.ts';
 import { type CreateFounder, createFounding, memberIdOf } from './model-founding.ts';
+import { createPeerPorts, type PeerPorts } from './model-peer-ports.ts';
 import {
   copyOfData,
   createDataDirectory,
@@ -66,6 +67,7 @@ export interface ModelEtcd {
   requireUser(when: RequiresUser): void;
   /** Makes the disk of etcd's log on this host hang, until the returned function is called. */
   hangDisk(host: string): () => void;
+  readonly peerPorts: PeerPorts;
   /** Must be called whenever the connectivity between hosts changes. */
   networkChanged(): void;
   /** All running etcd processes, in start order. */
@@ -194,12 +196,17 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
   let requiresUser: RequiresUser = 'no';
   let pids = 1000;
 
+  const peerPorts = createPeerPorts(() => raft.review());
+  const reachesPeer = (from: string, to: string): boolean =>
+    options.reachable(from, to) && peerPorts.connects(from, to);
+
   const raft: RaftGroup = createRaftGroup({
     clock,
     random,
     electionTimeoutMs: ELECTION_TIMEOUT_MS,
     diskMs: options.diskMs ?? (() => 0),
-    reachable: options.reachable,
+    snapshotMs: peerPorts.snapshotMs,
+    reachable: reachesPeer,
     latencyMs: options.latencyMs,
     observer,
   });
@@ -375,7 +382,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
   const differsFromPeers = (host: string, { clusterId, memberId, members, store }: DataDirectory): boolean =>
     [...members.keys()].some((id) => {
       const peer = id === memberId ? null : raft.nodeOf(clusterId, id);
-      return peer !== null && options.reachable(host, peer.host) && differsFrom(store, peer.data.store);
+      return peer !== null && reachesPeer(host, peer.host) && differsFrom(store, peer.data.store);
     });
 
   const bootstrap = (host: string, commandLine: EtcdCommandLine): DataDirectory | string => {
@@ -418,7 +425,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     commandLine.initialCluster.flatMap(({ peerUrl }) => {
       if (peerUrl === commandLine.peerUrl) return [];
       const node = [...raft.nodes].find((other) => other.peerUrl === peerUrl);
-      return node !== undefined && options.reachable(host, node.host) ? [node] : [];
+      return node !== undefined && reachesPeer(host, node.host) ? [node] : [];
     });
 
   const run = (process: EtcdProcess, spec: ProcessSpec, end: (exit: ProcessExit) => void) => {
@@ -846,6 +853,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         applyHangs();
       };
     },
+    peerPorts,
     networkChanged: raft.review,
     running,
     refused,

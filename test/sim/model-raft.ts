@@ -1,6 +1,7 @@
 import { assert } from '../../src/base/assert.ts';
 import type { Clock } from '../../src/base/ports.ts';
 import type { EtcdError } from '../../src/etcd/port.ts';
+import type { PeerPorts } from './model-peer-ports.ts';
 import { applyToStore, createKeyStore, type KeyStore, type StorePayload } from './model-store.ts';
 import type { RandomStream } from './prng.ts';
 
@@ -55,6 +56,8 @@ export interface DataDirectory {
   applied: number;
   /** How many entries etcd has dropped from the start of the log. A follower that lacks one gets a snapshot. */
   droppedEntries?: number;
+  /** Set while the snapshot that fills a new member is on its way. */
+  isReceiving?: boolean;
   readonly store: KeyStore;
   readonly members: Map<string, MemberState>;
   readonly removed: Set<string>;
@@ -115,6 +118,7 @@ export interface RaftOptions {
   readonly observer: RaftObserver;
   /** The extra write latency of this host's disk. */
   readonly diskMs: (host: string) => number;
+  readonly snapshotMs: PeerPorts['snapshotMs'];
 }
 export interface RaftObserver {
   /** Called once per entry, when the leader has replicated the entry to a majority. */
@@ -409,7 +413,10 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
       progress.next > leader.data.log.length &&
       progress.commitSent >= leader.data.commit &&
       follower.leader === leader;
-    if (upToDate) return;
+    const isFilling = follower.data.log.length === 0 && progress.next === 1;
+    const snapshotMs = isFilling ? options.snapshotMs(follower.host) : 0;
+    if (upToDate || snapshotMs === null) return;
+    if (isFilling) follower.data.isReceiving = true;
     progress.sending = true;
     const first = progress.next;
     const entries = leader.data.log.slice(first - 1, first - 1 + BATCH_ENTRIES);
@@ -417,8 +424,9 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
     const isStillLeader = () =>
       leader.role === 'leader' && leader.data.term === term && leader.progress.get(memberId) === progress;
     const writeMs = entries.length * APPEND_MS_PER_ENTRY + options.diskMs(follower.host);
-    const sendMs = options.latencyMs(leader.host, follower.host) + writeMs;
+    const sendMs = options.latencyMs(leader.host, follower.host) + writeMs + snapshotMs;
     after(sendMs, () => {
+      if (isFilling) follower.data.isReceiving = false;
       if (!isStillLeader() || !linked(leader, follower)) {
         progress.sending = false;
         return;
@@ -586,6 +594,9 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
 }
 
 const isActive = ({ stopped, hungSinceMs }: RaftNode): boolean => !stopped && hungSinceMs === null;
+
+export const hasReceived = ({ log, isReceiving }: DataDirectory): boolean =>
+  log.length > 0 || isReceiving === true;
 
 export function quorumOf(voters: number): number {
   return Math.floor(voters / 2) + 1;

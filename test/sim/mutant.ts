@@ -59,10 +59,12 @@ export interface Modules {
   'src/follower/left-spool.ts': { selectAfter(): readonly unknown[] };
   'src/follower/stale-spool.ts': typeof import('../../src/follower/stale-spool.ts');
   'src/follower/standby-check.ts': { findRefusal(): Error | null };
+  'src/framework/mesos/maintenance-window.ts': typeof import('../../src/framework/mesos/maintenance-window.ts');
   'src/framework/mesos/mesos-view.ts': { withoutReturned(view: MesosView): MesosView['answered'] };
   'src/framework/mesos/offer-interest.ts': typeof import('../../src/framework/mesos/offer-interest.ts');
   'src/framework/mesos/task-states.ts': typeof import('../../src/framework/mesos/task-states.ts');
   'src/framework/observe.ts': typeof import('../../src/framework/observe.ts');
+  'src/framework/placement/maintenance-rule.ts': typeof import('../../src/framework/placement/maintenance-rule.ts');
   'src/framework/record-keeper.ts': typeof import('../../src/framework/record-keeper.ts');
   'src/framework/take-over.ts': typeof import('../../src/framework/take-over.ts');
   'src/framework/archiving/kept-spool.ts': { appendStretches(): Promise<void> };
@@ -106,6 +108,7 @@ export interface Modules {
     recordTaskState(pass: Pass, membership: Membership | null, seat: DraftSeat): void;
     mayBeAbandoned(pass: Pass): boolean;
   };
+  'src/reconcile/members/empty-learner.ts': typeof import('../../src/reconcile/members/empty-learner.ts');
   'src/reconcile/members/find-loss.ts': {
     dataLoss(pass: Pass, seat: DraftSeat): DraftSeat['lost'];
     lossByTimeout(pass: Pass, seat: DraftSeat): DraftSeat['lost'];

@@ -6,6 +6,7 @@ import { EVIDENCE_MUTANTS } from './mutants-of-evidence.ts';
 import { MOVE_MUTANTS } from './mutants-of-moves.ts';
 import { PLACE_MUTANTS } from './mutants-of-places.ts';
 import { SCHEDULER_MUTANTS } from './mutants-of-schedulers.ts';
+import { SPARE_MUTANTS } from './mutants-of-spares.ts';
 import { TLS_MUTANTS } from './mutants-of-tls.ts';
 import { RECOVERY_MUTANTS } from './recovery/mutants.ts';
 
@@ -370,6 +371,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...RECOVERY_MUTANTS,
   ...TLS_MUTANTS,
   ...MOVE_MUTANTS,
+  ...SPARE_MUTANTS,
   ...FOLLOWER_MUTANTS,
 ];
 

@@ -65,6 +65,7 @@ export type DisasterName = (typeof DISASTER_NAMES)[number];
  * wrong data, and `outvoting` follows the volume of a member that differs from the majority. In `second-site`, a restore
  * elsewhere takes the places of a cluster that is only cut off. `move-in` disturbs a cut-over from a running etcd.
  * `follower` runs `backup follow` on an etcd that is restored and emptied.
+ * `spares` has free agents with a firewall, a slow link or maintenance.
  * `slow-store` has an archiver whose store hangs, crawls, fills up and fails, and watches what it holds in etcd.
  * Every other name stands for one fixed course of events, in which the seed only varies the cluster and the timing.
  */
@@ -74,6 +75,7 @@ export const SCENARIO_NAMES = [
   'tls',
   'harm',
   'cure',
+  'spares',
   'damage',
   'outvoting',
   'second-site',

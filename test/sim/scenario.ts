@@ -23,6 +23,7 @@ import { secondSiteScriptOf } from './recovery/second-site.ts';
 import { DISASTER_NAMES, type DisasterName, type ScenarioName } from './scenario-names.ts';
 import { formCluster, isHealthy, settle } from './settling.ts';
 import type { SimStorage } from './sim-config.ts';
+import { sparesScriptOf } from './spares-run.ts';
 import { leaveStrayReservation } from './stray-reservation.ts';
 import { tlsScriptOf } from './tls-run.ts';
 import { createWorld, type World, type WorldOptions } from './world.ts';
@@ -185,6 +186,7 @@ function scriptOf(
     };
   }
   if (scenario === 'cure') return cureScriptOf(seed, chance);
+  if (scenario === 'spares') return sparesScriptOf(seed);
   if (scenario === 'damage') return damageScriptOf(seed, chance);
   if (scenario === 'outvoting') return outvotingScriptOf(seed, chance);
   if (scenario === 'launches-lost') return { world: { size: 3, hosts: 3, latencyMs: 1 }, play: loseLaunches };

@@ -3,7 +3,7 @@ import { type MemberVolume, RECOVERY_LAYOUT } from '../../src/member/volume.ts';
 import { createMemoryRecoveryDisk } from './memory-recovery-disk.ts';
 import { createMemoryDisk, type MemoryDisk } from './memory-volume.ts';
 import type { EtcdProcess, ModelEtcd } from './model-etcd.ts';
-import type { DataDirectory } from './model-raft.ts';
+import { type DataDirectory, hasReceived } from './model-raft.ts';
 import { createModelData, type ModelDataOptions } from './recovery/model-data.ts';
 import { swapHosts } from './swapped-hosts.ts';
 
@@ -49,7 +49,11 @@ export function createSimDisk(etcd: ModelEtcd, observer?: DiskObserver): SimDisk
   const make = (host: string, path: string): MemoryDisk => {
     // The host may get another address.
     const hostNow = (): string => [...disks].find(([, one]) => one === disk)?.[0].split(':')[0] ?? host;
-    const disk = createMemoryDisk({ path, dataPresent: (directory) => etcd.hasData(hostNow(), directory) });
+    const disk = createMemoryDisk({
+      path,
+      dataPresent: (directory) => etcd.hasData(hostNow(), directory),
+      hasReceived: (directory) => etcd.dataUnder(hostNow(), directory).some(hasReceived),
+    });
     return disk;
   };
   const diskAt = (host: string, path: string): MemoryDisk => {

@@ -29,10 +29,17 @@ export interface MasterControls {
   /** Whether the framework was removed and no scheduler has registered again since. */
   readonly isTornDown: boolean;
   /** Schedules maintenance for these hosts, and cancels all other maintenance. */
-  announceMaintenance(windows: readonly { readonly host: string; readonly inMs: number }[]): Promise<void>;
+  announceMaintenance(windows: readonly AnnouncedWindow[]): Promise<void>;
   /** Drains the agent as an operator would, which kills its tasks. */
   drain(host: string): Promise<void>;
   reactivate(host: string): Promise<void>;
+}
+
+interface AnnouncedWindow {
+  readonly host: string;
+  readonly inMs: number;
+  /** `null` for a window without an end. Default: six hours. */
+  readonly durationMs?: number | null;
 }
 
 export interface WorldMaster {
@@ -113,11 +120,11 @@ export function createWorldMaster(
       },
       announceMaintenance: async (windows) => {
         const schedule = {
-          windows: windows.map(({ host, inMs }) => ({
+          windows: windows.map(({ host, inMs, durationMs = MAINTENANCE_MS }) => ({
             machine_ids: [{ hostname: hostnameOf(host), ip: host }],
             unavailability: {
               start: { nanoseconds: (clock.wallMs() + inMs) * 1e6 },
-              duration: { nanoseconds: MAINTENANCE_MS * 1e6 },
+              ...(durationMs !== null && { duration: { nanoseconds: durationMs * 1e6 } }),
             },
           })),
         };

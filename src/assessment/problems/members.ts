@@ -76,8 +76,14 @@ export const MEMBER_PROBLEMS = {
     keepsMemberDown: true,
   }),
   'launches-fail': row('warning', 'data', 'Blocked', {
-    meaning: 'An agent has room for a new member, but its task fails there.',
-    remedy: `${BACKS_OFF.remedy} To try that agent again at once, restart the scheduler.`,
+    meaning: 'An agent has room for a new member, but its task fails there, or it receives nothing.',
+    remedy:
+      'Fix the cause in the message, or in the task’s `stderr`. To try that agent again at once, restart the scheduler.',
+  }),
+  'learner-empty': row('warning', 'data', 'Blocked', {
+    meaning:
+      'A new member receives nothing, and [will be given up](reference/members.md#failures) for another agent.',
+    remedy: sentences`Open the peer ports between the agents, in both directions. ${commandName('pod replace')} skips the wait.`,
   }),
   'learner-lags': row('warning', 'data', 'Blocked', {
     meaning:
@@ -133,6 +139,12 @@ export const MEMBER_PROBLEMS = {
     remedy: sentences`Add an agent, or relax ${option('--placement')}.`,
     next: OFFERS,
   }),
+  'no-later-window': row('warning', 'data', 'Blocked', {
+    meaning:
+      'A member cannot leave before [maintenance](operate.md#maintenance-and-drains), because no free agent stays up for longer.',
+    remedy: 'Finish the maintenance of a free agent and end its window, or add an agent.',
+    next: OFFERS,
+  }),
   'offers-never-fit': row('warning', 'data', 'Blocked', {
     meaning: 'No agent is large enough.',
     remedy: 'Add a larger agent, or ask for less.',
@@ -155,6 +167,10 @@ export const MEMBER_PROBLEMS = {
     meaning:
       'A member is down, because it is killed for memory. [It gets more](update.md#members-that-are-down) even without a quorum.',
     ...MORE_MEMORY,
+  }),
+  'peer-url-differs': row('warning', 'data', 'Blocked', {
+    meaning: 'etcd lists a member at an address where it does not listen, so no snapshot can reach it.',
+    remedy: sentences`Run ${commandName('pod replace')}, or correct the address with \`etcdctl member update\`.`,
   }),
   'place-incomplete': row('warning', 'data', 'Blocked', {
     meaning:

@@ -1,6 +1,7 @@
 import type { Call, InverseOffer, Offer } from '../../mesos/wire.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { TaskEvidence } from '../../reconcile/observation.ts';
+import { HORIZON_MS, isNear, type MaintenanceWindow, windowOf } from './maintenance-window.ts';
 
 /** The agent maintenance that operators have scheduled in Mesos, as reported in offers and inverse offers. */
 export interface Maintenance {
@@ -8,12 +9,10 @@ export interface Maintenance {
   readonly windows: ReadonlyMap<string, Window>;
   /** The inverse offers that have not been accepted or declined yet, keyed by ID. */
   readonly open: ReadonlyMap<string, OpenInverseOffer>;
+  /** The IDs of the agents whose last inverse offer was accepted. */
+  readonly accepted: ReadonlySet<string>;
 }
-interface Window {
-  /** Unix time in milliseconds. */
-  readonly startMs: number;
-  /** `null` if the window is open-ended. */
-  readonly endMs: number | null;
+interface Window extends MaintenanceWindow {
   /** The monotonic time at which Mesos last reported this maintenance window. */
   readonly heardAtMs: number;
 }
@@ -21,15 +20,9 @@ interface OpenInverseOffer {
   readonly agentId: string;
   readonly heardAtMs: number;
 }
-type Unavailability = NonNullable<Offer['unavailability']>;
 
-export const NO_MAINTENANCE: Maintenance = { windows: new Map(), open: new Map() };
+export const NO_MAINTENANCE: Maintenance = { windows: new Map(), open: new Map(), accepted: new Set() };
 
-/**
- * How far ahead of scheduled maintenance a member may be moved. Maintenance that is further away may still be
- * rescheduled.
- */
-export const HORIZON_MS = 24 * 3_600_000;
 /**
  * Maintenance counts as cancelled after this long without an inverse offer. Mesos keeps resending inverse offers while
  * maintenance is scheduled on a member's agent. A timeout is needed because Mesos does not report a cancellation once
@@ -41,8 +34,13 @@ const WINDOW_EXPIRY_MS = 300_000;
  * resends it later.
  */
 const HOLD_MS = 60_000;
-const REFUSE_SHORT_S = 60;
-/** The `refuse_seconds` value used when an inverse offer is accepted or its maintenance is far in the future. */
+/**
+ * Mesos shows operators the last answer, and asks only while the framework has something on the agent. So a refusal must
+ * not outlast the member's task, and an acceptance must be open to correction when a member arrives.
+ */
+const REFUSE_HELD_S = 0;
+const REFUSE_ACCEPTED_S = 5;
+/** The `refuse_seconds` value for maintenance that is far in the future. */
 const REFUSE_LONG_S = 3_600;
 
 export function withInverseOffers(
@@ -55,14 +53,14 @@ export function withInverseOffers(
   for (const { id, agent_id: agent, unavailability } of offers) {
     if (agent === undefined) continue;
     open.set(id.value, { agentId: agent.value, heardAtMs });
-    if (unavailability !== undefined) windows.set(agent.value, windowOf(unavailability, heardAtMs));
+    if (unavailability !== undefined) windows.set(agent.value, { ...windowOf(unavailability), heardAtMs });
   }
-  return { windows, open };
+  return { ...before, windows, open };
 }
 
 /**
- * Removes a rescinded inverse offer. Mesos rescinds an inverse offer when the maintenance is cancelled, or before
- * sending a newer offer.
+ * Removes a rescinded inverse offer. Mesos rescinds an inverse offer when the maintenance is cancelled, when the agent
+ * disconnects, or before sending a newer offer. So the window expires, but is not forgotten.
  */
 export function withoutInverseOffer(before: Maintenance, id: string): Maintenance {
   const inverseOffer = before.open.get(id);
@@ -70,8 +68,10 @@ export function withoutInverseOffer(before: Maintenance, id: string): Maintenanc
   const windows = new Map(before.windows);
   const open = new Map(before.open);
   open.delete(id);
-  windows.delete(inverseOffer.agentId);
-  return { windows, open };
+  const window = windows.get(inverseOffer.agentId);
+  if (window !== undefined)
+    windows.set(inverseOffer.agentId, { ...window, heardAtMs: Number.NEGATIVE_INFINITY });
+  return { ...before, windows, open };
 }
 
 /** Updates the maintenance windows from offers. An offer without `unavailability` clears its agent's window. */
@@ -87,7 +87,7 @@ export function withOfferedWindows(
   const windows = new Map(before.windows);
   for (const { agent_id: agent, unavailability } of relevant) {
     if (unavailability === undefined) windows.delete(agent.value);
-    else windows.set(agent.value, windowOf(unavailability, heardAtMs));
+    else windows.set(agent.value, { ...windowOf(unavailability), heardAtMs });
   }
   return { ...before, windows };
 }
@@ -97,17 +97,20 @@ export function withoutInverseOffers(before: Maintenance): Maintenance {
   return { ...before, open: new Map() };
 }
 
-/** Returns the start time (Unix milliseconds) of imminent or ongoing maintenance, keyed by agent ID. */
+/**
+ * Returns the start time (Unix milliseconds) of imminent or ongoing maintenance, keyed by agent ID.
+ * @param unreachable the agents about which Mesos sends nothing, so that their last known windows stand
+ */
 export function maintenanceAhead(
   { windows, open }: Maintenance,
   now: { readonly wallMs: number; readonly monotonicMs: number },
+  unreachable: readonly string[] = [],
 ): ReadonlyMap<string, number> {
-  const pendingAgents = new Set([...open.values()].map(({ agentId }) => agentId));
+  const standing = new Set([...[...open.values()].map(({ agentId }) => agentId), ...unreachable]);
   const ahead = new Map<string, number>();
-  for (const [agentId, { startMs, endMs, heardAtMs }] of windows) {
-    const isPast = endMs !== null && endMs <= now.wallMs;
-    const isExpired = !pendingAgents.has(agentId) && now.monotonicMs - heardAtMs >= WINDOW_EXPIRY_MS;
-    if (!isPast && !isExpired && startMs - now.wallMs <= HORIZON_MS) ahead.set(agentId, startMs);
+  for (const [agentId, window] of windows) {
+    const isExpired = !standing.has(agentId) && now.monotonicMs - window.heardAtMs >= WINDOW_EXPIRY_MS;
+    if (!isExpired && isNear(window, now.wallMs)) ahead.set(agentId, window.startMs);
   }
   return ahead;
 }
@@ -139,7 +142,7 @@ export function answerInverseOffers(
     if (!isUsed(agentId, input)) accepted.push(id);
     else if (beyondHorizonMs > 0)
       put(declined, Math.min(REFUSE_LONG_S, Math.ceil(beyondHorizonMs / 1000)), id);
-    else if (leftMs <= 0) put(declined, REFUSE_SHORT_S, id);
+    else if (leftMs <= 0 || before.accepted.has(agentId)) put(declined, REFUSE_HELD_S, id);
     else wakeMs = Math.min(wakeMs, leftMs);
   }
   const answered = new Set([...accepted, ...[...declined.values()].flat()]);
@@ -152,10 +155,16 @@ export function answerInverseOffers(
   if (accepted.length > 0) {
     calls.push({
       type: 'ACCEPT_INVERSE_OFFERS',
-      accept_inverse_offers: answer(accepted, REFUSE_LONG_S),
+      accept_inverse_offers: answer(accepted, REFUSE_ACCEPTED_S),
     });
   }
-  return { state: { ...before, open }, calls, wakeMs };
+
+  const acceptedAgents = new Set(before.accepted);
+  for (const [id, { agentId }] of before.open) {
+    if (accepted.includes(id)) acceptedAgents.add(agentId);
+    else acceptedAgents.delete(agentId);
+  }
+  return { state: { ...before, open, accepted: acceptedAgents }, calls, wakeMs };
 }
 
 function isUsed(
@@ -178,9 +187,4 @@ function answer(ids: readonly string[], seconds: number) {
 
 function put(map: Map<number, string[]>, key: number, value: string): void {
   map.set(key, [...(map.get(key) ?? []), value]);
-}
-
-function windowOf({ start, duration }: Unavailability, heardAtMs: number): Window {
-  const startMs = start.nanoseconds / 1e6;
-  return { startMs, endMs: duration === undefined ? null : startMs + duration.nanoseconds / 1e6, heardAtMs };
 }

@@ -1,4 +1,5 @@
 import type { Offer, Resource } from '../../mesos/wire.ts';
+import { type MaintenanceWindow, windowOf } from '../mesos/maintenance-window.ts';
 import { agentOf, type KnownAgent } from '../mesos/mesos-view.ts';
 import { type AgentTraits, attributesOf, type OfferedTraits } from './agent-traits.ts';
 import { type MountDisk, mountsOf, type Pool, poolsOf } from './resources.ts';
@@ -11,8 +12,8 @@ export interface AgentOffer {
   readonly region: string | null;
   /** The agent attributes that the placement constraints refer to. */
   readonly attributes: Readonly<Record<string, string>>;
-  /** Whether an operator has scheduled maintenance for the machine. */
-  readonly maintenance: boolean;
+  /** `null` unless an operator has scheduled maintenance for the machine. */
+  readonly maintenance: MaintenanceWindow | null;
   readonly resources: readonly Resource[];
   /** The offered resources that new seats can use. */
   readonly pools: readonly Pool[];
@@ -40,13 +41,14 @@ export function agentOffersOf(
 function mergedOffer(group: readonly Offer[], role: string, attributes: readonly string[]): AgentOffer {
   const first = group[0] as Offer;
   const resources = group.length === 1 ? first.resources : group.flatMap((offer) => offer.resources);
+  const unavailability = group.findLast((offer) => offer.unavailability !== undefined)?.unavailability;
   return {
     agent: agentOf(first),
     offerIds: group.map((offer) => offer.id.value),
     zone: first.domain?.fault_domain?.zone.name ?? null,
     region: first.domain?.fault_domain?.region.name ?? null,
     attributes: attributesOf(first.attributes ?? [], attributes),
-    maintenance: group.some((offer) => offer.unavailability !== undefined),
+    maintenance: unavailability === undefined ? null : windowOf(unavailability),
     resources,
     pools: poolsOf(resources, role),
     mounts: mountsOf(resources, role),

@@ -1,8 +1,10 @@
 import type { OfferRequirement } from '../../protocol/api/offer-report.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { PlacementRules } from '../config.ts';
+import { isOver } from '../mesos/maintenance-window.ts';
 import { type AgentOffer, traitsOf } from './agent-offers.ts';
 import { type AgentTraits, fieldValue } from './agent-traits.ts';
+import { type MaintenanceInput, maintenanceCheck, timeLeftMs } from './maintenance-rule.ts';
 import { type AllocationInput, allocateSeat, type Placement, requirementsOf, roomOf } from './new-seat.ts';
 import { isMet, ruleRequirement } from './offer-requirements.ts';
 import { type ConstraintChecks, constraintChecks, isOpenGroup, type SeenValues } from './placement-rules.ts';
@@ -11,8 +13,7 @@ import { type ConstraintChecks, constraintChecks, isOpenGroup, type SeenValues }
  * Chooses the agent for a new member. Prefers hosts and zones with few members, then agents with more free resources.
  */
 
-export interface PlacementInput extends AllocationInput {
-  readonly slot: string;
+export interface PlacementInput extends AllocationInput, MaintenanceInput {
   readonly rules: PlacementRules;
   /** `null` if the master has no region. */
   readonly masterRegion: string | null;
@@ -103,24 +104,11 @@ function seenWith(fitting: readonly AgentTraits[], { rules, seenValues }: Placem
   );
 }
 
-function regionAndMaintenanceCheck({
-  record,
-  slot,
-  rules,
-  masterRegion,
-}: PlacementInput): (offer: AgentOffer) => OfferRequirement[] {
-  const leavesMaintenance = record.seats.some(
-    (seat) => seat.slot === slot && seat.lost?.cause === 'maintenance',
-  );
-  const byMaintenance = [false, true].map((isScheduled) =>
-    ruleRequirement('maintenance', {
-      ok: !(leavesMaintenance && isScheduled),
-      needed: 'an agent without scheduled maintenance',
-      offered: isScheduled ? 'an agent with scheduled maintenance' : 'an agent without scheduled maintenance',
-    }),
-  );
+function regionAndMaintenanceCheck(input: PlacementInput): (offer: AgentOffer) => OfferRequirement[] {
+  const { rules, masterRegion } = input;
+  const checkMaintenance = maintenanceCheck(input);
   return (offer) => {
-    const maintenance = byMaintenance[Number(offer.maintenance)] as OfferRequirement;
+    const maintenance = checkMaintenance(offer);
     if (rules.namesRegion || masterRegion === null) return [maintenance];
     const region = ruleRequirement('region', {
       // An agent without a region is considered to be in the master's region.
@@ -139,17 +127,18 @@ function rankOf(
   checks: ConstraintChecks,
 ): readonly number[] {
   const inSameZone = otherMembers(input).filter((seat) => seat.zone === offer.zone).length;
-  const { launchFailures, record, slot } = input;
+  const { launchFailures, record, slot, wallMs } = input;
   // When moving a member, use its current agent only as a last resort.
   const isSameAgent = record.seats.some((seat) => seat.slot === slot && seat.agentId === offer.agent.id);
   const { host, groups } = checks.crowding(traitsOf(offer));
   return [
-    offer.maintenance ? 1 : 0,
     launchFailures.has(offer.agent.id) ? 1 : 0,
+    -timeLeftMs(offer, wallMs),
     isSameAgent ? 1 : 0,
     host,
     groups,
     offer.zone === null ? 0 : inSameZone,
+    offer.maintenance === null || isOver(offer.maintenance, wallMs) ? 0 : 1,
     -roomOf(requirements),
   ];
 }

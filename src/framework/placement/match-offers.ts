@@ -42,6 +42,8 @@ export interface MatchInput {
   /** `null` if the master has no region. */
   readonly masterRegion: string | null;
   readonly seenValues: SeenValues;
+  /** Default: none. */
+  readonly maintenance?: PlacementInput['maintenance'];
   /**
    * The ports that tasks outside this etcd cluster have recently used. `null` until the task list has been fetched from
    * the Mesos master. No new seat is placed while this is `null`.
@@ -162,7 +164,7 @@ function placeMember(matching: Matching, want: Want & { kind: 'seat' }): boolean
 }
 
 function placementInputOf({ input, record, offers }: Matching, slot: string): PlacementInput {
-  const { config, launchFailures, masterRegion, seenValues } = input;
+  const { config, launchFailures, masterRegion, seenValues, maintenance = new Map(), wallMs } = input;
   const { framework, placement: rules } = config;
   const portHistory = input.portHistory ?? NO_PORT_HISTORY;
   const { role } = framework;
@@ -177,6 +179,8 @@ function placementInputOf({ input, record, offers }: Matching, slot: string): Pl
     masterRegion,
     seenValues,
     portHistory,
+    maintenance,
+    wallMs,
   };
 }
 

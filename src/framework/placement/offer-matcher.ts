@@ -1,5 +1,6 @@
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import type { OperatorClient } from '../../mesos/operator-client.ts';
+import type { Observation } from '../../reconcile/observation.ts';
 import type { SchedulerConfig } from '../config.ts';
 import type { MesosView } from '../mesos/mesos-view.ts';
 import { type Match, type MatchInput, matchOffers } from './match-offers.ts';
@@ -12,6 +13,7 @@ import { type Capacity, type Unplaced, withCapacity } from './unplaced-slots.ts'
 
 export interface OfferMatcherInput extends Pick<MatchInput, 'wants' | 'record' | 'offers'> {
   readonly view: Pick<MesosView, 'master'>;
+  readonly seen: Observation;
 }
 
 export interface OfferMatcherOptions {
@@ -41,7 +43,7 @@ export class OfferMatcher {
     this.#quotaWatch = createQuotaWatch(options);
   }
 
-  match({ wants, record, offers, view }: OfferMatcherInput, signal: AbortSignal): Match {
+  match({ wants, record, offers, view, seen }: OfferMatcherInput, signal: AbortSignal): Match {
     const { config, schedulerKey, clock, ids } = this.#options;
     const nowMs = clock.monotonicMs();
     this.#failures = this.#launchFailures.update(record, nowMs);
@@ -54,6 +56,7 @@ export class OfferMatcher {
       launchFailures: this.#failures,
       masterRegion: view.master?.domain?.fault_domain?.region.name ?? null,
       seenValues: seenValuesOf(this.#sightings, nowMs),
+      maintenance: seen.mesos.maintenance,
       portHistory: this.#portHistory.current(),
       freshId: ids.uuid(),
       wallMs: clock.wallMs(),

@@ -1,10 +1,10 @@
 import { command, type Message, messageFields, sentences } from '../../base/message.ts';
 import type { OfferSummary } from '../../protocol/api/offer-report.ts';
-import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { Blocked } from '../../reconcile/decision.ts';
 import type { PlacementRules } from '../config.ts';
 import type { AgentOffer } from './agent-offers.ts';
+import { avoidedStartMs, comesAfter, type MaintenanceInput } from './maintenance-rule.ts';
 import { reservedShare, type SeatNeed } from './new-seat.ts';
 import type { LaunchFailures } from './recent-launch-failures.ts';
 import { countPorts, largestAmount } from './resources.ts';
@@ -41,8 +41,7 @@ export function withCapacity(
 }
 
 /** The information needed to explain why a slot has no seat yet. */
-export interface Unplaced {
-  readonly slot: string;
+export interface Unplaced extends MaintenanceInput {
   readonly capacity: ReadonlyMap<string, Capacity>;
   readonly failures: ReadonlyMap<string, LaunchFailures>;
   /** The IDs of the agents that are off, unreachable or gone. `capacity` still has their last offers. */
@@ -50,7 +49,6 @@ export interface Unplaced {
   /** Says where to look for the cause of a seat's failed launch. */
   readonly causeOf: (seat: Seat | undefined) => string;
   readonly need: SeatNeed;
-  readonly record: ClusterRecord;
   readonly rules: PlacementRules;
   /** Why recent offers were rejected for this slot. */
   readonly summary: OfferSummary | null;
@@ -83,6 +81,11 @@ export function explainUnplaced(unplaced: Unplaced): Blocked {
       slot,
       message: `all ${hosts} known hosts already have a member, and only one member per host is allowed`,
     };
+  }
+
+  if (areAllDueFirst(free, unplaced)) {
+    const message = `the member stays until an agent is back from its maintenance, because no free agent (${namesOf(free)}) has a later window`;
+    return { code: 'no-later-window', slot, message };
   }
 
   // An agent that has a member offers only what that member leaves, which says nothing about its size.
@@ -119,6 +122,20 @@ export function explainUnplaced(unplaced: Unplaced): Blocked {
       sentences`waiting for a suitable offer from a host that may have room (${namesOf(free)})${describeRejections(summary)}`,
     ),
   };
+}
+
+/** Whether the member leaves for maintenance, and none of these agents would stay up for longer than its own. */
+function areAllDueFirst(agents: readonly Capacity[], unplaced: Unplaced): boolean {
+  const { capacity, maintenance, wallMs } = unplaced;
+  const avoidedMs = avoidedStartMs(unplaced);
+  if (avoidedMs === undefined) return false;
+
+  // A machine that is down offers nothing, and returns with another agent ID. Only its last ID counts.
+  const lastIds = new Map([...capacity].map(([id, { hostname }]) => [hostname, id]));
+  return agents.every(({ hostname }) => {
+    const startMs = maintenance.get(lastIds.get(hostname) ?? '');
+    return startMs !== undefined && !comesAfter(startMs, avoidedMs, wallMs);
+  });
 }
 
 /** The maximum number of hosts listed in a message. */

@@ -58,6 +58,8 @@ export function explainBlocked(
       record: match.record,
       rules: config.placement,
       summary,
+      maintenance: seen.mesos.maintenance,
+      wallMs: seen.wallMs,
     });
     return withQuotas(reason, quotas, { role: config.framework.role, need });
   });

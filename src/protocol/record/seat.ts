@@ -140,7 +140,7 @@ export const seatSchema = z.strictObject({
         'data',
         /** The volume contains the data of another cluster. */
         'foreign-data',
-        /** The supervisor never responded after the launch. */
+        /** The supervisor never responded after the launch, or the learner was given up before it had served. */
         'never-launched',
         /** Two members exist for the same slot, so one of them must be removed. */
         'doubled',

@@ -3,8 +3,9 @@ import { command, sentences } from '../../base/message.ts';
 import { peerUrlOf } from '../../protocol/launch.ts';
 import type { EtcdMember, MemberStatus } from '../../protocol/member-status.ts';
 import type { Intent } from '../../protocol/record/open-changes.ts';
+import { explainEmptyLearner, peerPortOf } from '../members/empty-learner.ts';
 import { stepDown } from '../members/handover.ts';
-import { LEARNER_LAG_MS, lacksWrites, laggingLearnerOf } from '../members/lagging-learner.ts';
+import { isLagging, LEARNER_LAG_MS, lacksWrites } from '../members/lagging-learner.ts';
 import { hasCaughtUp, isServing, type Membership, mayServeSoon } from '../members/membership.ts';
 import { scanningSeatOf } from '../members/scans.ts';
 import { amendData } from '../members/seat-data.ts';
@@ -127,10 +128,12 @@ function bringUpLearner(
   parties: { adding: EtcdMember; addSeat: DraftSeat; removing: EtcdMember | undefined },
 ): void {
   const { adding, addSeat, removing } = parties;
-  if (laggingLearnerOf(pass, membership) !== undefined) {
+  const emptiness = explainEmptyLearner(pass, membership, addSeat);
+  if (emptiness !== null) block(pass, 'learner-empty', intent.slot, emptiness);
+  else if (isLagging(pass, membership, addSeat)) {
     const message = lacksWrites(pass, membership, addSeat)
       ? sentences`the learner has the leader’s whole log, but not all of its writes. Run \`${command('pod replace', intent.slot)}\` first`
-      : `the learner has not caught up with the leader after ${formatAge(LEARNER_LAG_MS)}`;
+      : `the learner (${peerPortOf(addSeat)}) has not caught up with the leader after ${formatAge(LEARNER_LAG_MS)}`;
     block(pass, 'learner-lags', intent.slot, message);
   }
   const status = freshStatus(pass, addSeat);

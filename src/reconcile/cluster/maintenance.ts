@@ -1,6 +1,6 @@
 import { abandonSeat, reinstateSeat } from '../losses.ts';
 import { isBeingRemoved, type Membership, memberOf } from '../members/membership.ts';
-import { type DraftSeat, isSurplus, type Pass } from '../pass.ts';
+import { type DraftSeat, isSurplus, type Pass, seatsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import type { Objection } from '../quorum.ts';
 import { changeInProgress } from './disruption.ts';
@@ -31,9 +31,12 @@ function mayStay(pass: Pass, membership: Membership | null, seat: DraftSeat): bo
   const worse = pass.record.seats.some(
     (other) => other.id !== seat.id && other.lost !== null && other.data?.started === true,
   );
-  return (
-    membership === null || worse || seat.taskEnd !== null || !pass.seen.mesos.maintenance.has(seat.agentId)
-  );
+  const startMs = pass.seen.mesos.maintenance.get(seat.agentId);
+  if (membership === null || worse || seat.taskEnd !== null || startMs === undefined) return true;
+
+  // A move may wait for hours. It must not keep a member whose window has become the first from an agent that it can use.
+  const isWaiting = seatsOf(pass, seat.slot).every(({ lost }) => lost !== null);
+  return isWaiting && candidates(pass, membership).some((other) => other.startMs < startMs);
 }
 
 /**

@@ -1,8 +1,11 @@
+import { excerpt } from '../../base/printable-text.ts';
+import { includesAddress, peerUrlOf } from '../../protocol/launch.ts';
 import { abandonSeat, NOT_LISTED } from '../losses.ts';
+import { hasNeverServed } from '../members/empty-learner.ts';
 import { isRolledBackToEmpty } from '../members/find-loss.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
 import { noteData } from '../members/seat-data.ts';
-import { type DraftSeat, freshStatus, order, type Pass, seatsOf } from '../pass.ts';
+import { block, type DraftSeat, freshStatus, order, type Pass, seatsOf } from '../pass.ts';
 import { retire } from '../seats.ts';
 import { closeIntent, continueIntent } from './current-intent.ts';
 import { isPrepared, orderPrepare } from './formation.ts';
@@ -19,6 +22,7 @@ export function repair(pass: Pass, membership: Membership): void {
   abandonUnlisted(pass, membership);
   stopUnlisted(pass, membership);
   countTimeWithoutSeat(pass, membership);
+  reportPeerUrls(pass, membership);
   closeIntent(pass, membership);
   pass.record.intent ??= nextIntent(pass, membership);
   if (pass.record.intent !== null) continueIntent(pass, membership, pass.record.intent);
@@ -110,19 +114,36 @@ function stopUnlisted(pass: Pass, membership: Membership): void {
   }
 }
 
+/** Such a voter serves over the connections that it opens itself, until it needs a snapshot. */
+function reportPeerUrls(pass: Pass, membership: Membership): void {
+  for (const seat of pass.record.seats) {
+    const member = memberOf(membership, seat);
+    if (member?.isLearner !== false || seat.lost !== null || seat.data?.formerHost !== undefined) continue;
+    if (includesAddress(member.peerUrls, peerUrlOf(seat))) continue;
+
+    const listed = excerpt(member.peerUrls.join(', '));
+    const message = `etcd lists member ${member.id} at ${listed}, but it listens at ${peerUrlOf(seat)}`;
+    block(pass, 'peer-url-differs', seat.slot, message);
+  }
+}
+
 function countTimeWithoutSeat(pass: Pass, membership: Membership): void {
   const { epoch } = pass.record;
   const isWaiting = membersWithoutSeat(pass, membership).length > 0;
   epoch.withoutSeatMs = isWaiting ? epoch.withoutSeatMs + pass.seen.elapsedMs : 0;
 }
 
-/** Releases an abandoned seat once its member is removed and the replacement is a healthy voter (invariant S8). */
+/**
+ * Releases an abandoned seat once its member is removed and the replacement is a healthy voter (invariant S8). A learner
+ * that never served needs no replacement, and its room may be the only one for the next try.
+ */
 function retireReplaced(pass: Pass, membership: Membership): void {
   for (const seat of [...pass.record.seats]) {
     if (seat.lost === null || seat.data?.started !== true) continue;
     if (isPartOfIntent(pass, seat) || memberOf(membership, seat) !== undefined) continue;
     const isReplaced = seatsOf(pass, seat.slot).some((one) => isServing(membership, one));
-    if (isReplaced && !isAdoptedUnread(pass, seat)) retire(pass, seat, `replaced: ${seat.lost.message}`);
+    if (!(isReplaced || hasNeverServed(seat)) || isAdoptedUnread(pass, seat)) continue;
+    retire(pass, seat, isReplaced ? `replaced: ${seat.lost.message}` : seat.lost.message);
   }
 }
 

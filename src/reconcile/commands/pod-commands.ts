@@ -18,12 +18,13 @@ import {
   WAIT_HINT,
 } from '../command-answers.ts';
 import { abandonSeat } from '../losses.ts';
+import { isEmptyLearner } from '../members/empty-learner.ts';
 import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import { candidatesOf } from '../members/handover.ts';
-import { laggingLearnerOf } from '../members/lagging-learner.ts';
+import { isLagging, joiningLearnerOf } from '../members/lagging-learner.ts';
 import { type Membership, memberOf, seatOfMember } from '../members/membership.ts';
 import { HOW_TO_DECIDE, isSuspected, objectionToChanging } from '../members/suspects.ts';
-import { type DraftSeat, isSurplus, type Pass, seatsOf } from '../pass.ts';
+import { type DraftSeat, isSurplus, type Pass, seatsOf, viewOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { objectionToStoppingVoter } from '../quorum.ts';
 import { openDoubt } from '../space/corruption.ts';
@@ -199,10 +200,12 @@ function replace(
 ): CommandAnswer {
   const { record } = pass;
   const { epoch, intent } = record;
-  const learner = laggingLearnerOf(pass, membership);
-  if (learner?.slot === slot && !isPaused(record, 'recovery')) {
-    abandonSeat(learner, { cause: 'moved', message: `${by} requested a replacement` });
-    return done(`replacing the learner of ${slot}, which has not caught up with the leader`);
+  const learner = membership === null ? undefined : replaceableLearnerOf(pass, membership, slot);
+  if (learner !== undefined && !isPaused(record, 'recovery')) {
+    const hasServed = learner.data?.floor != null || viewOf(pass, learner)?.status?.probe != null;
+    const message = `${by} requested a replacement of the learner on ${learner.hostname}`;
+    abandonSeat(learner, { cause: hasServed ? 'moved' : 'never-launched', message });
+    return done(`replacing the learner of ${slot} on ${learner.hostname}, which is not a voter yet`);
   }
   const loss = seatsOf(pass, slot).find((one) => one.lost !== null)?.lost ?? null;
   if (loss !== null) return already(`${slot} is being replaced: ${loss.message}`);
@@ -242,6 +245,16 @@ function replace(
   if (serves) return done(`replacing ${slot}: it remains a voter until its replacement is ready`);
   const safe = 'the other members form a quorum and have every acknowledged write';
   return done(`replacing ${slot} immediately and discarding its data; ${safe}`);
+}
+
+/** A `pod replace` that is only repeated must not throw away what its own learner has received. */
+function replaceableLearnerOf(pass: Pass, membership: Membership, slot: string): DraftSeat | undefined {
+  const learner = joiningLearnerOf(pass, membership);
+  if (learner?.slot !== slot) return undefined;
+
+  const isRequested = seatsOf(pass, slot).some(({ lost }) => lost?.cause === 'moved');
+  const isInTrouble = isEmptyLearner(pass, membership, learner) || isLagging(pass, membership, learner);
+  return !isRequested || isInTrouble ? learner : undefined;
 }
 
 /** To name a suspected member is to decide that its data is right. That counts even if it cannot lead yet. */

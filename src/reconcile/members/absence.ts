@@ -1,6 +1,7 @@
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { TaskEvidence } from '../observation.ts';
 import { type DraftSeat, freshStatus, type Pass, viewOf } from '../pass.ts';
+import { isEmptyLearner } from './empty-learner.ts';
 import { isDisabled } from './failing-launches.ts';
 import { isRolledBackToEmpty } from './find-loss.ts';
 import { type Membership, memberOf } from './membership.ts';
@@ -39,6 +40,7 @@ function isEtcdAway(pass: Pass, membership: Membership | null, seat: DraftSeat):
   const view = viewOf(pass, seat);
   const status = view?.status;
   if (status?.task !== seat.task || seat.data?.started !== true) return false;
+  if (isEmptyLearner(pass, membership, seat)) return true;
   if (isDisabled(status) || isRolledBackToEmpty(pass, seat, status))
     return freshStatus(pass, seat) !== null || null;
   // During an election, and until a new scheduler has seen the others pass, a stuck member is not to blame.

@@ -2,20 +2,24 @@ import { compareUint64 } from '../../protocol/identifiers.ts';
 import { type DraftSeat, type Pass, seatById } from '../pass.ts';
 import { hasCaughtUp, type Membership, memberOf } from './membership.ts';
 
-/** If a learner is still behind after this time, the scheduler reports it, and an operator may replace it. */
+/** If a learner is still behind after this time, the scheduler reports it. */
 export const LEARNER_LAG_MS = 600_000;
 
+/** Returns the seat of the learner that the open membership change has added, unless that seat is abandoned. */
+export function joiningLearnerOf(pass: Pass, membership: Membership): DraftSeat | undefined {
+  const seat = seatById(pass, pass.record.intent?.add?.seat ?? '');
+  return seat?.lost === null && memberOf(membership, seat)?.isLearner === true ? seat : undefined;
+}
+
 /**
- * Returns the seat of the joining learner if it is taking too long to catch up with the leader. The learner is not
- * replaced automatically, because the next learner would have to copy the same data.
+ * Whether the joining learner is taking too long to catch up with the leader. It is not replaced automatically, because
+ * the next learner would have to copy the same data.
  */
-export function laggingLearnerOf(pass: Pass, membership: Membership | null): DraftSeat | undefined {
-  const { intent } = pass.record;
-  if (membership === null || intent?.add == null) return undefined;
-  const seat = seatById(pass, intent.add.seat);
-  if (seat?.lost !== null || memberOf(membership, seat)?.isLearner !== true) return undefined;
-  const isLate = pass.seen.wallMs - intent.openedAtMs >= LEARNER_LAG_MS && !hasCaughtUp(membership, seat);
-  return isLate || lacksWrites(pass, membership, seat) ? seat : undefined;
+export function isLagging(pass: Pass, membership: Membership, seat: DraftSeat): boolean {
+  const { wallMs } = pass.seen;
+  const waitedMs = wallMs - (pass.record.intent?.openedAtMs ?? wallMs);
+  const isLate = waitedMs >= LEARNER_LAG_MS && !hasCaughtUp(membership, seat);
+  return isLate || lacksWrites(pass, membership, seat);
 }
 
 /** A learner that was filled from a leader without the last writes never catches up with one that has them. */

@@ -1,6 +1,7 @@
 import type { TaskEnd } from '../../protocol/record/seat.ts';
 import { abandonSeat, consequencesOf, type Loss, reinstateSeat } from '../losses.ts';
 import { excuseAbsence, hasAnswered, isStuckVoter, timeAbsence } from '../members/absence.ts';
+import { lossOfEmptyLearner } from '../members/empty-learner.ts';
 import {
   countFailedLaunch,
   forgiveLaunches,
@@ -187,7 +188,9 @@ function abandonIfLost(
   if (!isProvisional && !(mayServe && membership === null && pass.seen.mesos.agentsGone.has(seat.agentId)))
     return;
   const found =
-    findLoss(pass, seat, mayAbandon) ?? (mayAbandon ? lossBesideQuorum(pass, membership, seat) : null);
+    lossOfEmptyLearner(pass, membership, seat) ??
+    findLoss(pass, seat, mayAbandon) ??
+    (mayAbandon ? lossBesideQuorum(pass, membership, seat) : null);
   if (found !== null) abandonSeat(seat, found);
 }
 

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
   answerInverseOffers,
-  HORIZON_MS,
   type Maintenance,
   maintenanceAhead,
   NO_MAINTENANCE,
@@ -9,6 +8,7 @@ import {
   withOfferedWindows,
   withoutInverseOffer,
 } from '../../../src/framework/mesos/inverse-offers.ts';
+import { HORIZON_MS } from '../../../src/framework/mesos/maintenance-window.ts';
 import type { InverseOffer } from '../../../src/mesos/wire.ts';
 import { offer, record, seat } from '../fixtures.ts';
 
@@ -40,6 +40,12 @@ describe('scheduled maintenance', () => {
     expect(agents(withOfferedWindows(asked(0), [offer({ agent: 'S2' })], 1))).toEqual(['S1']);
   });
 
+  it('stands while its agent is unreachable, although Mesos has rescinded the inverse offer', () => {
+    const rescinded = withoutInverseOffer(asked(0), 'I1');
+    expect([...maintenanceAhead(rescinded, at(600_000), ['S1'])]).toEqual([['S1', NOW]]);
+    expect([...maintenanceAhead(rescinded, at(3_600_000), ['S1'])]).toEqual([]);
+  });
+
   it('is detected from regular offers alone', () => {
     const told = { ...offer({ agent: 'S2' }), unavailability: window(0) };
     expect(agents(withOfferedWindows(NO_MAINTENANCE, [told], 0))).toEqual(['S2']);
@@ -68,7 +74,7 @@ describe('an inverse offer', () => {
         type: 'DECLINE_INVERSE_OFFERS',
         decline_inverse_offers: {
           inverse_offer_ids: [{ value: 'I1' }],
-          filters: { refuse_seconds: 60 },
+          filters: { refuse_seconds: 0 },
         },
       },
     ]);
@@ -87,6 +93,23 @@ describe('an inverse offer', () => {
     expect(answerInverseOffers(asked(0), { ...input(0), record: leaving, tasks: over }).calls).toHaveLength(
       1,
     );
+  });
+
+  it('is declined at once if a member has moved to the agent since the last one was accepted', () => {
+    const accepted = answerInverseOffers(asked(0), input(0, []));
+    expect(accepted.calls).toMatchObject([{ accept_inverse_offers: { filters: { refuse_seconds: 5 } } }]);
+
+    const declined = answerInverseOffers(
+      withInverseOffers(accepted.state, [question(0, 'I2')], 5_000),
+      input(5_000),
+    );
+    expect(declined.calls).toMatchObject([{ type: 'DECLINE_INVERSE_OFFERS' }]);
+
+    const held = answerInverseOffers(
+      withInverseOffers(declined.state, [question(0, 'I3')], 6_000),
+      input(6_000),
+    );
+    expect(held.calls).toEqual([]);
   });
 
   it('is declined while its maintenance is far in the future', () => {

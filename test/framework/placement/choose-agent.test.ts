@@ -13,10 +13,7 @@ import { constraintsOf, match, membersWanted } from './matching.ts';
 const rack = (value: string): Attribute => ({ name: 'rack', type: 'TEXT', text: { value } });
 
 /** Builds an offer from agent number `at`. Each agent has its own host. */
-function on(
-  at: number,
-  where: { rack?: string; zone?: string; region?: string; away?: boolean } = {},
-): Offer {
+function on(at: number, where: { rack?: string; zone?: string; region?: string } = {}): Offer {
   const bare = offer({ id: `O${at}`, agent: `S${at}`, hostname: `agent-${at}`, ip: `10.0.0.${at}` });
   const { zone, region = 'home' } = where;
   return {
@@ -25,7 +22,6 @@ function on(
     ...(zone === undefined && where.region === undefined
       ? {}
       : { domain: { fault_domain: { region: { name: region }, zone: { name: zone ?? 'z' } } } }),
-    ...(where.away === true ? { unavailability: { start: { nanoseconds: 0 } } } : {}),
   };
 }
 
@@ -132,15 +128,6 @@ describe('a member that is being replaced', () => {
     const list = [on(4, { rack: 'r2' }), on(5, { rack: 'r1' })];
     const result = matchWith('rack:CLUSTER', wants, list, { record: record({ seats: racked }) });
     expect(hostsOf(result).at(-1)).toBe('agent-5');
-  });
-
-  it('is not moved from one agent with scheduled maintenance to another', () => {
-    const moved = seat({ lost: { cause: 'maintenance', message: 'its machine goes away' } });
-    const result = matchWith('', wants, [on(1, { away: true })], {
-      record: record({ seats: [moved, ...others] }),
-    });
-    expect(hostsOf(result)).toHaveLength(3);
-    expect(whyNot(result, 'agent-1')).toContain('maintenance: needed an agent without scheduled maintenance');
   });
 });
 

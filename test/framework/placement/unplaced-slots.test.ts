@@ -17,6 +17,8 @@ describe('the reason why a slot has no seat', () => {
       record: ours,
       rules: CONFIG.placement,
       summary: null,
+      maintenance: new Map(),
+      wallMs: 0,
       ...more,
     });
 
@@ -28,6 +30,21 @@ describe('the reason why a slot has no seat', () => {
       code: 'launches-fail',
       message: 'Failed to fetch; that agent is tried again with its next offer. Check the URL',
     });
+  });
+
+  it('is the schedule if every free agent has maintenance before the member’s own', () => {
+    const ours = record({ seats: [seat({ lost: { cause: 'maintenance', message: 'its turn is next' } })] });
+    const list = [offer({}), offer({ agent: 'S2', hostname: 'spare' })];
+    const withSpareAt = (startMs: number) =>
+      why(list, ours, {
+        maintenance: new Map([
+          ['S1', 2_000],
+          ['S2', startMs],
+        ]),
+      });
+
+    expect(withSpareAt(1_000)).toMatchObject({ code: 'no-later-window' });
+    expect(withSpareAt(3_000)).toMatchObject({ code: 'waits-for-offers' });
   });
 
   it('is no lack of memory on an agent that a member fills, because it could take no second one', () => {
