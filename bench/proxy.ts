@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { startLocalTrial } from '../src/runtime/trial/local-up.ts';
 import { startMesos } from '../test/mesos-under-test.ts';
+import { withOpenChoices } from '../test/open-choices.ts';
 import { putMethod, rangeMethod } from '../test/real-etcd/kv-client.ts';
 import { clock, freePorts } from '../test/wait.ts';
 import type { Forwarder } from './gateway.ts';
@@ -33,7 +34,7 @@ export const proxy: Benchmark = async (repeats, note) => {
     agents: 1,
     port: 0,
     isBare: true,
-    schedulerArgs: ['--mem=900', '--disk=4000', '--quota-backend-bytes=512MiB'],
+    schedulerArgs: withOpenChoices(['--mem=900', '--disk=4000', '--quota-backend-bytes=512MiB']),
   };
   const trial = await startLocalTrial(options, signal, startMesos);
   const children: ChildProcess[] = [];

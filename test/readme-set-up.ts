@@ -28,6 +28,15 @@ export function writeTokens(directory: string): TokenFiles {
   };
 }
 
+export const ZOOKEEPER_LOGIN = { user: 'etcd', password: 'secret' };
+
+/** Returns the options that a new cluster needs if its state is in ZooKeeper. */
+export function keysForZooKeeper(directory: string): readonly string[] {
+  const login = join(directory, 'zk.auth');
+  writeFileSync(login, `${ZOOKEEPER_LOGIN.user}:${ZOOKEEPER_LOGIN.password}\n`, { mode: 0o600 });
+  return [`--zk-auth-file=${login}`, `--order-key-file=${join(directory, 'order-key.pem')}`];
+}
+
 /** The scheduler's options as environment variables, so that a test's flags override them. */
 export const closedWith = ({ rolesFile }: TokenFiles): Readonly<Record<string, string>> => ({
   ETCD_MESOS_TLS: 'required',

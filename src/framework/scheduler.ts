@@ -49,7 +49,7 @@ import { createRecoveryWork, type RecoveryWork } from './recovery/recovery-work.
 import { createReportKeeper } from './recovery/report-keeper.ts';
 import { createTickets, type Tickets } from './recovery/tickets.ts';
 import { createPass, type PassParts } from './run-pass.ts';
-import { takeOver } from './take-over.ts';
+import { type Admission, takeOver } from './take-over.ts';
 import { createAuthorityKeeper, whileSeeking } from './tls/authority-keeper.ts';
 import { type ClientCertificates, createClientCertificates } from './tls/client-certificates.ts';
 import { createDeliveries } from './tls/deliveries.ts';
@@ -126,6 +126,7 @@ export interface SchedulerPorts extends OldClusterPorts {
   /** The cluster's archive, or `null` if no archive is configured. */
   readonly archive: ArchiveAccess | null;
   readonly recovery: RecoveryPorts;
+  readonly admission?: Admission;
 }
 
 export function createScheduler(options: SchedulerOptions): Scheduler {

@@ -2,6 +2,7 @@ import { type Message, option, sentences } from '../base/message.ts';
 import type { Logger, StateStore } from '../base/ports.ts';
 import { isUninstalling } from '../protocol/record/cluster-record.ts';
 import { withOptions } from '../reconcile/commands/uninstall-commands.ts';
+import { newTlsRecord } from '../reconcile/tls/wanted-state.ts';
 import { withArchivedEpoch } from './adoption/archived-epoch.ts';
 import { type FirstStart, type FirstStartPorts, firstStart } from './adoption/first-start.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
@@ -15,9 +16,17 @@ import { SchedulerError } from './scheduler-error.ts';
 import type { UninstallMemory } from './uninstall-memory.ts';
 import type { Monitor } from './view/monitor.ts';
 
+/** Refuses to create what the operator has not made the choices for (rule D1). */
+export interface Admission {
+  assertNewCluster(): void;
+  /** For an existing cluster that has had no archive so far. */
+  assertFirstArchive(): Promise<void>;
+}
+
 export interface TakeOverInput {
   readonly config: SchedulerConfig;
-  readonly ports: FirstStartPorts & InitialDataPorts & { readonly store: StateStore };
+  readonly ports: FirstStartPorts &
+    InitialDataPorts & { readonly store: StateStore; readonly admission?: Admission };
   readonly log: Logger;
   readonly keeper: RecordKeeper;
   readonly uninstallMemory: Pick<UninstallMemory, 'isRestart' | 'forget'>;
@@ -68,7 +77,9 @@ async function startOf(
         sentences`Use another Mesos, or another ${option('--framework-name')}. If that is an earlier rehearsal, uninstall it first.`,
       );
     const mustRestore = real !== undefined || (config.bootstrap === 'restore' && found.isEmpty === true);
-    const first = mustRestore ? await startFromArchive(found.record, input, onStartWait, signal) : found;
+    const first = mustRestore
+      ? await startFromArchive(found.record, input, onStartWait, signal)
+      : admitted(found, input);
     if (first.isEmpty === true) await input.archiving.assertNoArchive(onStartWait, signal);
     const adopting =
       first.isDown === true
@@ -81,6 +92,8 @@ async function startOf(
   await refuseFrozen(stored, { config, store: ports.store, log });
   const instead = await checkStored(input, stored, signal);
   if (instead !== null) return { ...instead, reason: 'the stored cluster record is out of date' };
+  if (stored.archive == null && stored.epoch.phase === 'formed' && config.uninstall === null)
+    await ports.admission?.assertFirstArchive();
   const isGivingUp = stored.epoch.phase === 'adopting' && config.bootstrap === 'restore';
   const current = isGivingUp
     ? await withArchivedEpoch(stored, input, input.monitor.onStartWait, signal)
@@ -88,6 +101,16 @@ async function startOf(
   const record = await withInitialSnapshot({ ...current, generation: stored.generation + 1 }, input, signal);
   const text = `this scheduler is taking over as generation ${record.generation}`;
   return { record, text, reason: 'an existing cluster record was found' };
+}
+
+/** Only the record of a new cluster gets TLS by default, so that an absent option changes no other (rules D1 and D2). */
+function admitted(found: FirstStart, { config, ports }: TakeOverInput): FirstStart {
+  if (found.isEmpty !== true || config.bootstrap === 'adopt') return found;
+
+  ports.admission?.assertNewCluster();
+  if (config.spec.tls?.isAbsent !== true) return found;
+
+  return { ...found, record: { ...found.record, tls: newTlsRecord(false) } };
 }
 
 function notRehearsal(why: string, hint: Message): SchedulerError {

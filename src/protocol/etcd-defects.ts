@@ -14,6 +14,8 @@ export interface EtcdDefect {
    * checks the members' data for divergence. Use `compare` for bugs that affect nearly all versions.
    */
   readonly answer: 'refuse' | 'warn' | 'compare';
+  /** Set if clients can get wrong data, and the scheduler cannot avoid that. A new cluster needs the fix, if one exists. */
+  readonly givesWrongData?: true;
   /** Set if the bug can make a watch drop or alter events, which could leave the archive incomplete. */
   readonly affectsWatches?: true;
   /** Set if a defragmentation can lose data. The scheduler then defragments only under NOSPACE, or when asked. */
@@ -62,6 +64,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     effect: 'with authentication enabled, a member’s data may diverge after a restart',
     affected: { 4: { fixedIn: 8 } },
     answer: 'warn',
+    givesWrongData: true,
   },
   {
     issue: 14648,
@@ -69,6 +72,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
       'with authentication enabled, a member may reject valid writes after receiving a snapshot, so its data diverges',
     affected: { 4: { from: 20, fixedIn: 22 }, 5: { from: 5, fixedIn: 6 } },
     answer: 'warn',
+    givesWrongData: true,
   },
   {
     issue: 13946,
@@ -94,6 +98,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     effect: 'a single-member cluster may lose an acknowledged write in a crash',
     affected: { 4: { fixedIn: 21 }, 5: { fixedIn: 5 } },
     answer: 'warn',
+    givesWrongData: true,
   },
   {
     issue: 15548,
@@ -106,6 +111,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     effect: 'a watch may receive old events again after a snapshot was applied',
     affected: { 4: { fixedIn: 25 }, 5: { fixedIn: 8 } },
     answer: 'warn',
+    givesWrongData: true,
     affectsWatches: true,
   },
   {
@@ -113,6 +119,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     effect: 'a watch that requests a progress notification may receive it ahead of earlier events',
     affected: { 4: { fixedIn: 25 }, 5: { fixedIn: 8 } },
     answer: 'warn',
+    givesWrongData: true,
   },
   {
     issue: 15495,
@@ -125,6 +132,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     effect: 'a watch may lose events after a compaction, and an old leader may revoke leases',
     affected: { 4: { fixedIn: 31 }, 5: { fixedIn: 13 } },
     answer: 'warn',
+    givesWrongData: true,
     affectsWatches: true,
   },
   {
@@ -139,12 +147,14 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     effect: 'the revision may decrease after a crash during compaction',
     affected: { 4: { fixedIn: 32 }, 5: { fixedIn: 14 } },
     answer: 'warn',
+    givesWrongData: true,
   },
   {
     issue: 18089,
     effect: 'a watch may miss a delete event if etcd compacts at the event’s revision',
     affected: { 4: { fixedIn: 34 }, 5: { fixedIn: 16 } },
     answer: 'warn',
+    givesWrongData: true,
     affectsWatches: true,
   },
   {
@@ -152,6 +162,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     effect: 'a watch that starts at the compaction revision may miss a delete event at that revision',
     affected: { 4: { fixedIn: 36 }, 5: { fixedIn: 18 } },
     answer: 'warn',
+    givesWrongData: true,
     affectsWatches: true,
   },
   {
@@ -159,6 +170,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     effect: 'a transaction that ends with an error may be partially applied',
     affected: { 5: { fixedIn: 17 } },
     answer: 'warn',
+    givesWrongData: true,
     affectsWatches: true,
   },
   {
@@ -166,6 +178,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     effect: 'a watch that starts at a future revision may receive old events',
     affected: { 4: { fixedIn: 38 }, 5: { fixedIn: 22 }, 6: { fixedIn: 2 } },
     answer: 'warn',
+    givesWrongData: true,
     affectsWatches: true,
   },
   {
@@ -180,6 +193,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     effect: 'renewing a lease may succeed although the lease has been revoked',
     affected: { 4: { fixedIn: 38 }, 5: { fixedIn: 23 }, 6: { fixedIn: 5 } },
     answer: 'warn',
+    givesWrongData: true,
   },
   {
     issue: 20071,
@@ -198,6 +212,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     effect: 'a linearizable read may return stale data after the etcd process was suspended',
     affected: { 4: { from: 20, fixedIn: 42 }, 5: { fixedIn: 28 }, 6: { fixedIn: 9 } },
     answer: 'warn',
+    givesWrongData: true,
   },
   {
     issue: 21694,

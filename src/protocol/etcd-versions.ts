@@ -83,6 +83,20 @@ export function objectionToUsing(version: string | null, allowsUntested = false)
   return `${untested}, so the cluster could not be recovered; use etcd 3.${NEWEST_MINOR}, or insist with --allow-untested-etcd`;
 }
 
+/** Says how this version gives wrong data, and which release does not. `null` if no later patch release is better. */
+export function wrongDataOf(version: string | null): string | null {
+  const parsed = readEtcdVersion(version);
+  if (parsed === null) return null;
+
+  const fixIn = ({ affected }: EtcdDefect): number => affected[parsed.minor]?.fixedIn ?? 0;
+  const [last] = ETCD_DEFECTS.filter(
+    (defect) => defect.givesWrongData === true && affects(defect, parsed) && fixIn(defect) > 0,
+  ).toSorted((one, other) => fixIn(other) - fixIn(one));
+  if (last === undefined) return null;
+
+  return `etcd ${parsed.text} has a known defect: ${describeDefect(last)}; use 3.${parsed.minor}.${fixIn(last)} or later`;
+}
+
 /** Describes the known watch bugs in an etcd version. Returns an empty list if the version is unknown. */
 export function watchDefectsOf(version: string): readonly string[] {
   const parsed = readEtcdVersion(version);

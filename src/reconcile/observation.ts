@@ -46,6 +46,8 @@ export interface Spec {
   readonly isImageOnly?: boolean;
   /** Whether new clusters and updates may use an etcd minor version that is newer than the tested ones. */
   readonly allowsUntestedEtcd?: boolean;
+  /** Whether `--allow-defective-etcd` is absent. Default false. */
+  readonly refusesDefectiveEtcd?: boolean;
   /** URIs of all tarballs that this scheduler can serve, keyed by SHA-256 in lower-case hex. */
   readonly kept: ReadonlyMap<string, string>;
   readonly etcd: EtcdOptions;
@@ -78,6 +80,8 @@ export type PlacementJudge = (members: readonly Seat[]) => {
 export interface TlsSpec {
   /** Whether `--tls` is `required`. */
   readonly isRequired: boolean;
+  /** Whether `--tls` is not set. A new cluster then gets TLS, and an existing one stays as it is. */
+  readonly isAbsent?: boolean;
   /** How long a member's certificates are valid (`--tls-lifetime`). */
   readonly lifetimeMs: number;
   /** The CA in `--tls-ca-certificate-file`. It is the next one whenever the record wants an authority. */

@@ -1,10 +1,11 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Finding } from '../assessment/problems.ts';
-import { commandName, type Message, option, sentences } from '../base/message.ts';
+import { type Message, option, sentences } from '../base/message.ts';
 import type { Doubt } from '../protocol/options/option-reading.ts';
 import { throwIfAny } from '../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../protocol/options/options.ts';
+import { HOW_TO_ENCRYPT } from '../protocol/options/unchosen.ts';
 import { lookForArchive } from './archive/archive-presence.ts';
 import { type LocationOptions, placeOf } from './archive/scheduler-places.ts';
 import { readFollowerState } from './follower/follower-state.ts';
@@ -57,7 +58,7 @@ function adviseAfterUse({ path, keyOf, hint }: Doubt, options: ServiceOptions): 
     const state = options.archiveKeyFile === null ? 'is not encrypted' : 'has the key of the first';
     return sentences`The second backup location ${state}, and cannot get another key. Remove that setting. To use the key, set ${option('--archive-copy-key-file')}, and name an empty location in ${option('--archive-copy')}.`;
   }
-  return sentences`The archive is not encrypted, and cannot get a key. Remove that setting. To encrypt the backups, stop the service, and copy them to a new location with ${commandName('backup copy', '--to-key-file')}. Then name that location in ${option('--archive')}, and the key in ${option('--archive-key-file')}.`;
+  return sentences`The archive is not encrypted, and cannot get a key. Remove that setting. ${HOW_TO_ENCRYPT}`;
 }
 
 /** The state answers first, because the location may be away. A default state directory may be another archive's. */

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { lacks } from '../needs.ts';
+import { withOpenChoices } from '../open-choices.ts';
 import { type Certificates, makeCertificates } from '../runtime/certificates.ts';
 import { type SecureMaster, startSecureMaster } from '../runtime/secure-master.ts';
 import { runCli } from './run-cli.ts';
@@ -38,7 +39,7 @@ function scheduler(master: string, ...more: readonly string[]): readonly string[
       '--port',
       '0',
     ],
-    ...['--artifact', 'checkout', '--etcd-binary', etcd, '--master-timeout', '3s', ...more],
+    ...['--artifact', 'checkout', '--etcd-binary', etcd, '--master-timeout', '3s', ...withOpenChoices(more)],
   ];
 }
 

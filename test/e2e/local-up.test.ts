@@ -14,6 +14,7 @@ import { runCli } from '../cli/run-cli.ts';
 import { statusOfAgentLink } from '../local/agent-link-status.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { skipWithout } from '../needs.ts';
+import { withOpenChoices } from '../open-choices.ts';
 import { openSmallDisk } from '../small-disk.ts';
 import { freePorts } from '../wait.ts';
 import { processesIn } from './processes.ts';
@@ -185,7 +186,8 @@ describe('etcd-mesos local up', () => {
 
   test('opens a directory without TLS as it is, and says that it is open', async (context) => {
     skipWithout(context, 'etcdctl');
-    const options = { directory, keep: true, size: 1, agents: 1, port: 0, schedulerArgs: [], isBare: true };
+    const schedulerArgs = withOpenChoices([]);
+    const options = { directory, keep: true, size: 1, agents: 1, port: 0, schedulerArgs, isBare: true };
     const bare = await startLocalTrial(options, context.signal, startMesos);
     try {
       await bare.follow(({ health }) => health.state === 'healthy', context.signal);

@@ -70,6 +70,7 @@ export class CrashSite {
       ...trial.setUp.client,
       archive: site.paths.first,
       'archive-copy': site.paths.second,
+      'archive-key-file': 'none',
       'archive-format': 1,
       ...(hasStateDir && { 'state-dir': stateDir }),
     };

@@ -7,6 +7,7 @@ import { expect, type TestContext, test } from 'vitest';
 import { lineOf } from '../../src/base/shell-quote.ts';
 import { PROGRAM } from '../built-program.ts';
 import { findProgram, skipWithout } from '../needs.ts';
+import { withPlainArchive } from '../open-choices.ts';
 import { freePorts, GiveUp, until } from '../wait.ts';
 import { type Flags, toArguments } from './kubeadm.ts';
 import { startServer, WAIT_MS_MAX } from './server.ts';
@@ -20,7 +21,7 @@ const environmentOf = (trial: Trial): NodeJS.ProcessEnv => ({ ...trial.env, PATH
 /** Runs `backup follow` on a pseudo-terminal, in the trial's directory. */
 function followOnTerminal(context: TestContext, trial: Trial, flags: Flags) {
   skipWithout(context, 'script');
-  const line = `exec ${lineOf([...FOLLOW, ...toArguments(flags)])}`;
+  const line = `exec ${lineOf([...FOLLOW, ...withPlainArchive(toArguments(flags))])}`;
   const terminal = spawn(findProgram('script') ?? 'script', ['-qec', line, '/dev/null'], {
     cwd: trial.setUp.directory,
     env: environmentOf(trial),

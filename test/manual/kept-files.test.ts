@@ -31,9 +31,7 @@ async function withFile(file: string, content: string | null, work: () => Promis
 
 async function afterLostSite(context: TestContext) {
   const site = await startSecondSite(context);
-  const archiveKey = join(site.directory, 'archive.key');
-  writeFileSync(archiveKey, secret(), { mode: 0o600 });
-  const options = [...site.args.slice(1), `--archive-key-file=${archiveKey}`].join(' ');
+  const options = site.args.slice(1).join(' ');
   const [operator, mesos] = await startCluster(context, 3, options);
   const places = [join(operator.directory, 'archive'), join(site.server.directory, 'bucket/copy')] as const;
   await until('the CA in both places', PHASE_MS_MAX, () =>
@@ -46,7 +44,7 @@ async function afterLostSite(context: TestContext) {
     operator,
     places,
     steps: {
-      list: withOptions(list, `--key-file=${archiveKey}`),
+      list,
       start: withOptions(start, options),
       status,
       recover,
@@ -69,7 +67,7 @@ test('a try with a missing or wrong file names it and changes nothing, and the r
   };
   for (const [file, wrong] of [
     [own('order-key.pem'), createOrderKey().pem],
-    [kept('archive.key'), secret()],
+    [own('archive.key'), secret()],
     [kept('copy.key'), secret()],
     [kept('credentials'), 'aws_access_key_id = other\naws_secret_access_key = other\n'],
   ] as const) {

@@ -60,7 +60,7 @@ test.for([{ load: 'busy' }, { load: 'idle' }])(
 
     const other = await startOperator();
     await startSite(other, '10.1.0.1');
-    for (const file of ['order-key.pem', 'roles', 'admin.token', 'proxy.token'])
+    for (const file of ['order-key.pem', 'archive.key', 'roles', 'admin.token', 'proxy.token'])
       copyFileSync(join(real.directory, file), join(other.directory, file));
     other.places.set('/mnt/', `${real.directory}/`);
     const front = await startReadingFront(site.server.port);
@@ -84,9 +84,11 @@ test.for([{ load: 'busy' }, { load: 'idle' }])(
     await expectServed(other, ETCDCTL);
     await other.run(`${ETCDCTL} put greeting rehearsed`);
     const archived = async (place: string, value: string): Promise<boolean> =>
-      (await other.run(`etcd-mesos backup get greeting --at head --values --archive ${place}`)).includes(
-        value,
-      );
+      (
+        await other.run(
+          `etcd-mesos backup get greeting --at head --values --archive ${place} --key-file archive.key`,
+        )
+      ).includes(value);
     await until('the rehearsal’s own backup', PHASE_MS_MAX, () =>
       archived('/var/lib/rehearsal', 'rehearsed'),
     );

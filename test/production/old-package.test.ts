@@ -5,6 +5,7 @@ import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import type { ZooKeeperSession } from '../../src/zookeeper/port.ts';
 import { connectTo } from '../contract/zookeeper/real.ts';
 import { lacksZooKeeper, skipUnless, skipWithout } from '../needs.ts';
+import { keysForZooKeeper } from '../readme-set-up.ts';
 import { clock, until } from '../wait.ts';
 import { startZooKeeper } from '../zookeeper-server.ts';
 import { installOldPackage, type OldPackage } from './old-package.ts';
@@ -42,6 +43,10 @@ async function install(revision: 1 | 2, options: Parameters<typeof startTrial>[2
   cleanups.unshift(trial.end);
   old = await installOldPackage(revision, trial.mesos, session);
   cleanups.unshift(old.disconnect);
+}
+
+function withKeys(args: readonly string[]): readonly string[] {
+  return args.includes('--zk-framework-persist') ? [...args, ...keysForZooKeeper(trial.directory)] : args;
 }
 
 /** Everything that must stay the same. A SUBSCRIBE would add a framework, or put our label on the old one. */
@@ -84,7 +89,7 @@ async function expectRefusal(sign: string, ...args: readonly string[]): Promise<
 }
 
 async function expectNewCluster(...args: readonly string[]): Promise<void> {
-  const scheduler = trial.start('--cluster-size', '1', ...args);
+  const scheduler = trial.start('--cluster-size', '1', ...withKeys(args));
   await until(
     'a healthy cluster',
     PHASE_MS_MAX,
@@ -97,7 +102,7 @@ async function expectNewCluster(...args: readonly string[]): Promise<void> {
 /** Does what Cosmos does before it removes the Marathon app. */
 async function uninstall(...args: readonly string[]): Promise<void> {
   environment['SDK_UNINSTALL'] = 'true';
-  const scheduler = trial.start(...args);
+  const scheduler = trial.start(...withKeys(args));
   delete environment['SDK_UNINSTALL'];
   const statusOf = async (path: string): Promise<number> =>
     (await fetch(`${scheduler.apiUrl()}${path}`, { signal: AbortSignal.timeout(5_000) })).status;

@@ -48,7 +48,8 @@ const watcher = {
 };
 
 try {
-  const wrapPorts = (ports: SchedulerPorts) =>
+  // Without the admission, the cluster may have its keys in an open ZooKeeper, as one of an earlier release does.
+  const wrapPorts = ({ admission: _, ...ports }: SchedulerPorts) =>
     watchPorts(withCountedAppends(withUninterruptedOrders(ports)), watcher);
   await runScheduler({ argv, environment: {}, wrapPorts });
 } catch (error) {

@@ -2,6 +2,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { releasedProgram, WITH_FOLLOWER } from '../compatibility/released-program.ts';
 import { connectTo } from '../contract/zookeeper/real.ts';
 import { lacksZooKeeper, skipUnless, skipWithout } from '../needs.ts';
 import { until } from '../wait.ts';
@@ -11,6 +12,7 @@ import { PHASE_MS_MAX, startTrial } from './trial.ts';
 test('a scheduler locks ZooKeeper only if Mesos and the members accept it', async (context) => {
   skipWithout(context, 'etcd', 'setpriv');
   skipUnless(context, !lacksZooKeeper(), 'ZooKeeper');
+  const released = await releasedProgram(context, WITH_FOLLOWER);
   const zooKeeper = await startZooKeeper();
   const stranger = connectTo([zooKeeper.port], { credentials: null });
   const trial = await startTrial('refused', 1, { isOpen: true });
@@ -32,12 +34,14 @@ test('a scheduler locks ZooKeeper only if Mesos and the members accept it', asyn
   const place = ['--cluster-size', '1', '--zk-framework-persist', `zk://${zooKeeper.address}/state`];
   const start = (key: string, ...args: readonly string[]) =>
     trial.start(...place, '--order-key-file', key, ...args);
-  const serveWithoutLogin = async (): Promise<void> => {
-    const own = start(ownKey);
+  const serveWithoutLogin = async (own = start(ownKey)): Promise<void> => {
     await until('a healthy cluster', PHASE_MS_MAX, async () => (await own.view()).health.state === 'healthy');
     await own.stop();
   };
-  await serveWithoutLogin();
+  // Only an earlier release creates a cluster without a login.
+  await serveWithoutLogin(
+    trial.startBuilt(released, ...place, '--order-key-file', ownKey, '--artifact=checkout'),
+  );
 
   const { stderr } = await start(ownKey, ...login, '--principal', 'another').ended;
   expect(stderr).toContain('principal cannot be changed');

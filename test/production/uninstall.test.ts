@@ -11,7 +11,7 @@ import type { ZooKeeperSession } from '../../src/zookeeper/port.ts';
 import { type SchedulerProcess, startScheduler } from '../e2e/scheduler-process.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { lacksZooKeeper, skipWithout } from '../needs.ts';
-import { ADMIN_TOKEN } from '../readme-set-up.ts';
+import { ADMIN_TOKEN, keysForZooKeeper, ZOOKEEPER_LOGIN } from '../readme-set-up.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { clock, until } from '../wait.ts';
 import { startZooKeeper, type ZooKeeperServer } from '../zookeeper-server.ts';
@@ -164,6 +164,7 @@ test('the command uninstalls the service through a standby, even if an agent nev
 
   const state = [
     `--zk-framework-persist=zk://${zk.address}/services`,
+    ...keysForZooKeeper(directory),
     '--zk-session-timeout=4s',
     '--unreachable-timeout=10s',
   ];
@@ -228,6 +229,7 @@ async function nodesIn(server: ZooKeeperServer): Promise<readonly string[]> {
     log: silentLogger,
     servers: [{ host: '127.0.0.1', port: server.port }],
     sessionTimeoutMs: 4_000,
+    credentials: ZOOKEEPER_LOGIN,
   });
   try {
     return await nodesBelow(await client.session(), '/');

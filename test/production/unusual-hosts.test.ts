@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
 import { skipWithout } from '../needs.ts';
+import { withOpenChoices } from '../open-choices.ts';
 import { until } from '../wait.ts';
 import { ETCD_MESOS, openPrivateHost, type PrivateHost, STEP_MS_MAX } from './private-host.ts';
 
@@ -59,7 +60,7 @@ test('a scheduler, three members and a proxy work on a network that has only IPv
     host.start(...agent(last, `fd00::${last}`));
   }
   await host.run('ip', '-6', 'route', 'add', 'default', 'dev', 'lo');
-  host.start(...SCHEDULER, '--archive', 'archive');
+  host.start(...SCHEDULER, ...withOpenChoices(['--archive', 'archive']));
   const { scheduler, endpoints } = await host.awaitView('a healthy cluster', isHealthy);
   for (const url of [scheduler.url, ...endpoints.client, ...endpoints.peer])
     expect(url).toMatch(/^http:\/\/\[fd00::\d\]:\d+$/);
@@ -97,7 +98,7 @@ test('a new member leaves agents that cannot run it, and listens only on loopbac
   mkdirSync(join(host.directory, 'agent-1'));
   await host.run('mount', '-t', 'tmpfs', '-o', 'noexec', 'tmpfs', 'agent-1');
   host.start(...agent(1, '127.0.0.1'));
-  host.start(...SCHEDULER, '--cluster-size', '1');
+  host.start(...SCHEDULER, ...withOpenChoices(['--cluster-size', '1']));
   await awaitCause('mounted noexec');
   host.start('prlimit', '--nofile=128', ...agent(2, '127.0.0.1'));
   await awaitCause('limit of open files is too low');

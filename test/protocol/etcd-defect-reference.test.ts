@@ -12,12 +12,13 @@ const ANSWERS: Readonly<Record<EtcdDefect['answer'], string>> = {
 };
 
 function renderDefects(): string {
-  const rows = ETCD_DEFECTS.map(({ affected, effect, issue, answer }) => {
+  const rows = ETCD_DEFECTS.map(({ affected, effect, issue, answer, givesWrongData }) => {
     const [name, folder] =
       typeof issue === 'number' ? [`#${issue}`, 'issues'] : [issue, 'security/advisories'];
     const link =
       issue === undefined ? '' : ` ([${name}](https://github.com/etcd-io/etcd/${folder}/${issue}))`;
-    return `| ${describeAffected(affected)} | ${effect}${link} | ${ANSWERS[answer]} |`;
+    const refusal = givesWrongData === true ? 'needs `--allow-defective-etcd` for a new cluster; ' : '';
+    return `| ${describeAffected(affected)} | ${effect}${link} | ${refusal}${ANSWERS[answer]} |`;
   });
   return [
     '# Defects of etcd releases',

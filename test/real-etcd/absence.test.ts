@@ -20,7 +20,7 @@ async function createArchive(context: TestContext, signal: NodeJS.Signals) {
 
   const follow = (): (() => Promise<unknown>) => {
     const { promise: when, resolve } = Promise.withResolvers<null>();
-    const line = `backup follow ${archive} --endpoints ${etcd.url} --state-dir ${join(etcd.directory, 'state')} --port ${port}`;
+    const line = `backup follow ${archive} --archive-key-file=none --endpoints ${etcd.url} --state-dir ${join(etcd.directory, 'state')} --port ${port}`;
     const ended = runCli(line.split(' '), {}, { signal, when }, FOLLOWER_MS_MAX);
     const stop = async (): Promise<unknown> => {
       resolve(null);

@@ -10,6 +10,7 @@ import { type LocalTrial, startLocalTrial } from '../../src/runtime/trial/local-
 import { never } from '../backup/sample-log.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { lacks } from '../needs.ts';
+import { withOpenChoices } from '../open-choices.ts';
 import { until } from '../wait.ts';
 
 const LIMIT_MS = 180_000;
@@ -32,7 +33,7 @@ describe.skipIf(lacks('etcd', 'etcdctl'))('without a scheduler', () => {
         agents: 1,
         port: 0,
         isBare: true,
-        schedulerArgs: ['--archive', archive],
+        schedulerArgs: withOpenChoices(['--archive', archive]),
       },
       never,
     );

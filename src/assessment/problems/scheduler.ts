@@ -97,6 +97,11 @@ export const SCHEDULER_PROBLEMS = {
     next: DIRECT,
     blinds: true,
   }),
+  'open-by-default': row('warning', 'data', 'Warning', {
+    meaning:
+      'The cluster or its archive is open in a way that [a new one must choose](security.md#what-a-new-cluster-needs), and no option says so.',
+    guidance: 'Close it, or type the choice that the message names.',
+  }),
   'option-mistaken': row('warning', 'service', 'Warning', {
     meaning:
       'A variable is misspelt, or a path is `false` or has a `$VARIABLE`. A new service would be refused.',

@@ -73,7 +73,7 @@ export const TLS_PROBLEMS = {
     next: CERTIFICATES,
   }),
   'tls-option-off': row('notice', 'service', 'Notice', {
-    meaning: 'The cluster has TLS, but the scheduler runs without `--tls=required`.',
+    meaning: 'The cluster has TLS, but the scheduler runs with `--tls=off`.',
     guidance: 'Set `--tls=required`. To switch TLS off instead, run `tls disable`.',
     next: CERTIFICATES,
   }),

@@ -49,7 +49,9 @@ export function withSeatsFromOffers(input: OfferedSeatsInput, isConfirmed: boole
   const found = seatsIn(input.offers, record);
   const [cluster, ...others] = new Set(found.map(({ owner }) => owner.cluster));
   if (cluster === undefined || others.length > 0) return record;
-  return withFoundSeats(asAdopting({ ...record, cluster }, found, wallMs), input);
+  // The TLS of the new cluster must not pass to the one that was found.
+  const { tls: _, ...fresh } = record;
+  return withFoundSeats(asAdopting({ ...fresh, cluster }, found, wallMs), input);
 }
 
 /** Returns `forgotten` plus the IDs of the seats just removed from the record. Keeps at most FORGOTTEN_MAX IDs. */

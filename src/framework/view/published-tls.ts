@@ -30,6 +30,7 @@ export function tlsViewOf({ record, observation, authority }: Source, spec: Pick
     return running == null ? [seat] : [{ tls: running }];
   });
   const revoked = [...revokedSerials(tls?.issued ?? []), ...(tls?.inheritedRevocations ?? [])];
+  const isOff = spec.tls?.isRequired === false && spec.tls.isAbsent !== true;
   const state = {
     wanted: tls?.wanted ?? 'off',
     isChanging: tls?.change != null,
@@ -40,7 +41,7 @@ export function tlsViewOf({ record, observation, authority }: Source, spec: Pick
     ...state,
     notices: [
       ...(record?.epoch.phase === 'formed' ? openNotices(state) : []),
-      ...(tls?.wanted === 'required' && spec.tls?.isRequired === false ? [FORGOTTEN] : []),
+      ...(tls?.wanted === 'required' && isOff ? [FORGOTTEN] : []),
       ...(tls?.signer == null ? [] : authorityNoticesOf(spec, tls, observation)),
       ...(tls === undefined ? [] : exposureWarnings(authority)),
       ...(tls?.signer != null && authority?.problem === null ? copyNotices(authority) : []),
@@ -68,6 +69,18 @@ export function tlsViewOf({ record, observation, authority }: Source, spec: Pick
 function certificateOf(grant: Grant): TlsView['members'][number]['certificate'] {
   const { authority, notAfterMs } = grant;
   return { authority, renewAtMs: renewalAtMs(grantValidity(grant)), notAfterMs };
+}
+
+/** An earlier default has left the cluster open, and nobody has chosen that (rule D2). */
+export function openByDefaultWarnings(
+  { record }: Pick<Source, 'record'>,
+  spec: Pick<Spec, 'tls'>,
+): readonly Finding[] {
+  if (spec.tls?.isAbsent !== true || record?.epoch.phase !== 'formed' || record.tls?.wanted === 'required')
+    return [];
+
+  const message = sentences`anyone who reaches a member can read and change all data; set ${option('--tls', 'required')}, or accept this with ${option('--tls', 'off')}`;
+  return [{ code: 'open-by-default', message }];
 }
 
 const FORGOTTEN: Finding = {

@@ -17,7 +17,7 @@ import { endpointsOf } from './published-endpoints.ts';
 import { membersOf } from './published-members.ts';
 import { moveOf } from './published-move.ts';
 import { recoveryOf } from './published-recovery.ts';
-import { tlsViewOf } from './published-tls.ts';
+import { openByDefaultWarnings, tlsViewOf } from './published-tls.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 import { warningsOf } from './warnings.ts';
 import type { NodeEndpoints } from './zookeeper-publisher.ts';
@@ -70,7 +70,11 @@ export function publishedViewOf(
     authentication: record?.authentication ?? false,
     ...(by.drills && { drills: by.drills }),
     blocked: [...snapshot.blocked],
-    warnings: [...warningsOf(snapshot, members, urls), ...(by.findings ?? [])].map(withMessageFields),
+    warnings: [
+      ...warningsOf(snapshot, members, urls),
+      ...openByDefaultWarnings(snapshot, config.spec),
+      ...(by.findings ?? []),
+    ].map(withMessageFields),
     plans: plansOf(snapshot, config.spec),
     uninstall: uninstallOf(snapshot),
     mesos: {

@@ -5,7 +5,7 @@ import { option, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import { countOf } from '../../base/quantities.ts';
 import { memorySharesOf } from '../../framework/tasks/member-task.ts';
-import { type EtcdVersion, judgeVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
+import { type EtcdVersion, judgeVersion, readEtcdVersion, untestedOf } from '../../protocol/etcd-versions.ts';
 import { FILE_KEYS } from '../../protocol/options/option-groups.ts';
 import { formatSize } from '../../protocol/options/option-kinds.ts';
 import { mistakesOf } from '../../protocol/options/option-mistakes.ts';
@@ -77,7 +77,7 @@ export async function checkSetup(
     about(
       'etcd',
       sentences`${option('--etcd-binary')} or ${option('--artifact-file')}`,
-      etcd.then(judgeEtcd),
+      etcd.then((found) => judgeEtcd(found, options)),
     ),
     about(
       'options',
@@ -173,7 +173,10 @@ async function findMembersEtcd(options: SchedulerOptions): Promise<MembersEtcd> 
   };
 }
 
-function judgeEtcd({ name, version }: MembersEtcd): readonly Judged[] {
+function judgeEtcd(
+  { name, version }: MembersEtcd,
+  { allowDefectiveEtcd }: SchedulerOptions,
+): readonly Judged[] {
   if (version === null)
     return [
       judged(
@@ -186,7 +189,12 @@ function judgeEtcd({ name, version }: MembersEtcd): readonly Judged[] {
   const [objection] = refusal === null ? warnings : [refusal];
   if (objection === undefined) return [judged('passed', `${name} ${version.text} has no known defect`)];
   const more = refusal === null && warnings.length > 1 ? `; and ${warnings.length - 1} more` : '';
+  const isAllowed = refusal === null && allowDefectiveEtcd === 'true' && untestedOf(version.text) === null;
   return [
-    judged('failed', objection + more, 'Use a release without defects: docs/reference/etcd-versions.md.'),
+    judged(
+      isAllowed ? 'warning' : 'failed',
+      objection + more,
+      'Use a release without defects: docs/reference/etcd-versions.md.',
+    ),
   ];
 }

@@ -68,10 +68,10 @@ export const ARCHIVE_OPTIONS = {
     name: 'archive',
     group: 'usual',
     kind: archiveLocationKind,
-    whenAbsent: 'no backups',
+    whenAbsent: 'a new cluster is refused, and an existing one has no backups',
     about:
       `Where backups are stored: a directory that all schedulers share, or ${URL_EXAMPLES}. ` +
-      'Each cluster needs its own archive. See docs/backup.md.',
+      'Each cluster needs its own archive. With `none`, there are no backups. See docs/backup.md.',
   }),
   archiveGivenUp: option({
     name: 'archive-given-up',

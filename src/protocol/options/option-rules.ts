@@ -143,9 +143,9 @@ function credentialRules(options: SchedulerOptions): readonly Rule[] {
       'Set both options, or neither.',
     ],
     [
-      options.tlsCaCertificateFile !== null && options.tls !== 'required',
+      options.tlsCaCertificateFile !== null && options.tls === 'off',
       '--tls-ca-certificate-file',
-      sentences`${optionName('--tls-ca-certificate-file')} is set, but ${optionName('--tls')} is not required`,
+      sentences`${optionName('--tls-ca-certificate-file')} is set, but ${optionName('--tls')} is off`,
       sentences`Set ${optionName('--tls')} to required, or remove this option.`,
     ],
     [

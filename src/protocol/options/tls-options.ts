@@ -7,7 +7,7 @@ export const TLS_OPTIONS = {
     name: 'tls',
     group: 'usual',
     kind: choiceKind(['off', 'required']),
-    initial: 'off',
+    whenAbsent: 'required for a new cluster; an existing cluster stays as it is',
     about:
       'Whether clients and peers need a certificate from the cluster’s certificate authority. A running ' +
       'cluster also serves clients without TLS until `etcd-mesos tls close`, and keeps TLS until `etcd-mesos tls disable`.',

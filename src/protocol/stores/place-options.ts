@@ -12,8 +12,9 @@ const KEY_FILE: PlaceOption = {
   archive: {
     about:
       'File with the key that encrypts the archive: 32 bytes as 64 hexadecimal digits. Every ' +
-      'writer and every restore needs this key. If the key is lost, the archive cannot be read.',
-    whenAbsent: 'the archive is not encrypted',
+      'writer and every restore needs this key. If the key is lost, the archive cannot be read. ' +
+      'For a new archive, a missing file is created. With `none`, the archive is not encrypted.',
+    whenAbsent: 'a new archive is refused, and an unencrypted one goes on',
     command: 'File with the key of an encrypted archive',
     secret: 'the key that encrypts the archive, as 64 hexadecimal digits. Every restore needs this key',
     changes: 'never',

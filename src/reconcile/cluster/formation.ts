@@ -1,5 +1,5 @@
 import { isSameArtifact } from '../../protocol/artifact-pin.ts';
-import { objectionToUsing } from '../../protocol/etcd-versions.ts';
+import { objectionToUsing, wrongDataOf } from '../../protocol/etcd-versions.ts';
 import { peerUrlOf } from '../../protocol/launch.ts';
 import { etcdVersionOf, memberOf, readMembership, witnessesOf } from '../members/membership.ts';
 import { amendData, forgetData, noteData } from '../members/seat-data.ts';
@@ -65,13 +65,19 @@ function prepareMembers(pass: Pass): void {
 export function refuseDefectiveEtcd(pass: Pass): boolean {
   let found: string | null = null;
   for (const seat of [...pass.record.seats]) {
-    const refusal = objectionToUsing(etcdVersionOf(pass, seat), pass.spec.allowsUntestedEtcd);
+    const refusal = objectionToForming(etcdVersionOf(pass, seat), pass.spec);
     if (refusal === null) continue;
     if (isSameArtifact(seat.pinned.artifact, pass.spec.artifact)) found = refusal;
     else retire(pass, seat, refusal);
   }
   if (found !== null) block(pass, 'etcd-refused', null, `cannot start the cluster: ${found}`);
   return found !== null;
+}
+
+function objectionToForming(version: string | null, spec: Pass['spec']): string | null {
+  const defect = spec.refusesDefectiveEtcd === true ? wrongDataOf(version) : null;
+  const avoidable = defect === null ? null : `${defect}, or insist with --allow-defective-etcd`;
+  return objectionToUsing(version, spec.allowsUntestedEtcd) ?? avoidable;
 }
 
 /** Whether the seat's supervisor has created an empty data directory for the current bootstrap attempt. */

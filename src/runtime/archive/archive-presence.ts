@@ -2,7 +2,7 @@ import { isKeyError } from '../../backup/errors.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { hasCode } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
-import { type ArchiveLocation, openArchiveToRead } from './archive-place.ts';
+import { type ArchiveLocation, openArchiveToChange } from './archive-place.ts';
 
 const LOOK_MS_MAX = 15_000;
 
@@ -13,7 +13,9 @@ export async function lookForArchive(
 ): Promise<'present' | 'absent' | 'unknown'> {
   const never = new AbortController().signal;
   try {
-    await withDeadline(clock, LOOK_MS_MAX, never, (signal) => openArchiveToRead(location, signal));
+    await withDeadline(clock, LOOK_MS_MAX, never, (signal) =>
+      openArchiveToChange(location, { readOnly: true }, signal),
+    );
     return 'present';
   } catch (error) {
     if (isKeyError(error)) return 'present';

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { formatAge } from '../../base/duration.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { EtcdOptions } from '../../protocol/launch.ts';
+import { NONE } from '../../protocol/options/declined.ts';
 import { neededDiskMb } from '../../protocol/options/disk-and-memory.ts';
 import { flagsOf } from '../../protocol/options/etcd-options.ts';
 import { createSchedulerClient } from '../http/scheduler-client.ts';
@@ -63,6 +64,7 @@ export async function startCopyCluster(plan: CopyPlan, signal: AbortSignal): Pro
         `--api-token-file=${secretFile}`,
         `--tls=${plan.isClosed ? 'required' : 'off'}`,
         `--archive=${archiveDirectory}`,
+        `--archive-key-file=${NONE}`,
         `--etcd-binary=${plan.etcd}`,
         '--allow-untested-etcd',
         ...flagsOf(tuning),

@@ -14,7 +14,9 @@ import { endpointUrls } from '../../protocol/options/etcd-access-options.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
 import type { ResolvedFollowOptions } from '../../protocol/options/follower-rules.ts';
 import { describeRepetition } from '../../protocol/options/option-kinds.ts';
+import { isKeyUnchosen, newArchiveRefusal } from '../../protocol/options/unchosen.ts';
 import { type BackupDisk, diskWarningsOf, watchBackupDisks } from '../archive/backup-disks.ts';
+import { createKeyFiles, findAbsentKeyFiles } from '../archive/new-archive-key.ts';
 import { createArchiveAccess } from '../archive/scheduler-archive.ts';
 import { batchReads, READ_PAUSE_MS } from '../http/batch-reads.ts';
 import { EtcdAccessError } from '../http/etcd-access-error.ts';
@@ -23,6 +25,7 @@ import { type ExternalEtcd, openExternalEtcd } from '../http/external-etcd.ts';
 import { createLogger } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
+import { plainArchiveWarnings } from '../open-defaults.ts';
 import { admitDoubts, hasArchive } from '../option-doubts.ts';
 import { StartError } from '../start-error.ts';
 import { openFileStateStore } from '../state/file-state-store.ts';
@@ -95,6 +98,7 @@ async function connectAndServe(parts: Omit<Parts, 'etcd'>, signal: AbortSignal):
 
 async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
   const { options, etcd, clock, log } = parts;
+  await admitArchive(parts);
   const access = await createAccess(parts);
   const keyFiles = await openKeyFiles([options.archiveKeyFile, options.archiveCopyKeyFile], clock, log);
   const store = await openFileStateStore(options.stateDir);
@@ -102,7 +106,12 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
   const stop = new AbortController();
   const watching = keyFiles.watch(stop.signal);
   const diskFindings = watchDisks(parts, stop.signal);
-  const findings = (): readonly Finding[] => [...parts.mistakes, ...keyFiles.warnings(), ...diskFindings()];
+  const findings = (): readonly Finding[] => [
+    ...parts.mistakes,
+    ...plainArchiveWarnings(options),
+    ...keyFiles.warnings(),
+    ...diskFindings(),
+  ];
 
   try {
     const ids = createSystemIds();
@@ -126,6 +135,16 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
     stop.abort();
     await Promise.all([watching, store.close()]);
   }
+}
+
+/** A new archive needs a choice about its key, and gets the key that is named (rule D1). */
+async function admitArchive({ options, clock, log }: Parts): Promise<void> {
+  const absent = await findAbsentKeyFiles(options);
+  if (absent.length === 0 && !isKeyUnchosen(options)) return;
+  if (await hasArchive(options)) return;
+
+  if (isKeyUnchosen(options)) throw newArchiveRefusal(options.archive);
+  await createKeyFiles(absent, options, { clock, log });
 }
 
 /** A first start on an empty mount point makes an archive on this host's own disk, and nothing else would show that. */

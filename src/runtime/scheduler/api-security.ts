@@ -23,7 +23,7 @@ export interface ApiSecurity extends Pick<ApiCertificates, 'tlsOptions' | 'trust
 }
 
 export type ApiSecurityOptions = Parameters<typeof openApiTokens>[0] &
-  Parameters<typeof openApiCertificates>[0] & { readonly tls: 'off' | 'required' };
+  Parameters<typeof openApiCertificates>[0] & { readonly tls: 'off' | 'required' | null };
 
 const REFRESH_MS = 1_000;
 
@@ -43,7 +43,10 @@ export async function openApiSecurity(
 
   const tlsState = (): AccessPolicy['tls'] => {
     if (options.tls === 'required') return 'required';
-    return certificates.isClosed() ? 'closed' : closure();
+
+    const found = certificates.isClosed() ? 'closed' : closure();
+    // Without the option, the cluster's own TLS stands for it.
+    return options.tls === null && found === 'closed' ? 'required' : found;
   };
   const isClosed = (): boolean => ['closed', 'required'].includes(tlsState());
   const warnings = (): readonly Finding[] => apiWarningsOf(tokens.problems(), certificates.problems());

@@ -66,6 +66,7 @@ export function schedulerConfigOf(
       release: member.release,
       isImageOnly: member.artifact.kind === 'image',
       allowsUntestedEtcd: options.allowUntestedEtcd === 'true',
+      refusesDefectiveEtcd: options.allowDefectiveEtcd === 'false',
       kept: member.kept,
       etcd: etcdOptionsOf(options),
       resources: { cpus: options.cpus, memMb: options.memMb, diskMb: options.diskMb },
@@ -77,6 +78,7 @@ export function schedulerConfigOf(
       updateStepTimeoutMs: options.updateStepTimeoutMs,
       tls: {
         isRequired: options.tls === 'required',
+        isAbsent: options.tls === null,
         lifetimeMs: options.tlsLifetimeMs,
         ...(givenCa && {
           given: {

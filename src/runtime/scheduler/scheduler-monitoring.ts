@@ -15,7 +15,9 @@ import { type BackupDisk, diskWarningsOf, watchBackupDisks } from '../archive/ba
 import { collectDiagnostics } from '../diagnostics/own-diagnostics.ts';
 import type { Connector } from '../http/connector.ts';
 import type { RecentLines } from '../log/recent-lines.ts';
+import { openDefaultWarnings } from '../open-defaults.ts';
 import type { FileWatch } from './named-files.ts';
+import { ownUserName } from './scheduler-config.ts';
 
 /** What the scheduler's process finds out only for operators. No decision depends on it. */
 export interface Monitoring {
@@ -51,6 +53,7 @@ export function createMonitoring(parts: {
     },
   });
   const proxies = createProxyReports(clock);
+  const openDefaults = openDefaultWarnings(options, ownUserName());
   let ofBackupDisks: readonly Finding[] = [];
   const onBackupDisks = (found: readonly BackupDisk[]): void => {
     ofBackupDisks = diskWarningsOf(found);
@@ -62,6 +65,7 @@ export function createMonitoring(parts: {
       ...proxies.warnings(),
       ...ofBackupDisks,
       ...parts.mistakes,
+      ...openDefaults,
       ...(hasLeader ? leftOverIn(options) : []),
     ],
     files: () => fileWatch?.files(),

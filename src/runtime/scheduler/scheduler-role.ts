@@ -7,6 +7,7 @@ import type { RecoveryPorts } from '../../framework/recovery/recovery-ports.ts';
 import type { SchedulerPorts } from '../../framework/scheduler.ts';
 import { actInTerms } from '../../framework/terms.ts';
 import { MesosError } from '../../mesos/errors.ts';
+import { readPin } from '../../protocol/artifact-pin.ts';
 import { EtcdBinaryError, objectionToUsing } from '../../protocol/etcd-versions.ts';
 import { urlOf } from '../../protocol/launch.ts';
 import { type ResolvedOptions, resolveOptions } from '../../protocol/options/option-sources.ts';
@@ -41,6 +42,7 @@ import { openSchedulerState, type SchedulerState } from '../state/scheduler-stat
 import { createOwnerNote } from '../state/state-owner.ts';
 import { type GivenAuthority, readGivenAuthority } from '../tls/given-authority.ts';
 import { type ActiveSchedulerOptions, createActiveScheduler } from './active-scheduler.ts';
+import { createAdmission, prepareArchiveKeys } from './admission.ts';
 import { serverAddressOf } from './advertised-host.ts';
 import { createAfterUninstall, type ProcessEnd } from './after-uninstall.ts';
 import { createApiFront } from './api-front.ts';
@@ -144,12 +146,6 @@ async function runWith(
     log.warn('ignoring --tls-ca-certificate-file, because a rehearsal signs with its own ca');
   const password = await openPasswordFile(options.etcdPasswordFile, clock, log);
   const tls = createSchedulerTls(options, clock, log, password?.login);
-  const archive = await archiveAccessOf(
-    options,
-    clock,
-    tls.connector,
-    options.isInSandbox ? () => spoolKeyOf(tls.orderKey()) : null,
-  );
   const outputs = createProgramOutputs();
   const { fenceCommand, powerCheckCommand } = options;
   const hostCommands = {
@@ -162,6 +158,14 @@ async function runWith(
   if (sandbox !== undefined) void rotateLogs({ directory: sandbox, clock, log }, ended.signal);
   try {
     if (etcd !== null) await assertFitForNewCluster(options, etcd, state);
+    const admission = createAdmission(options, etcd?.version ?? options.artifactEtcdVersion, clock);
+    await prepareArchiveKeys(options, { state, admission, sandbox, clock, log }, signal);
+    const archive = await archiveAccessOf(
+      options,
+      clock,
+      tls.connector,
+      options.isInSandbox ? () => spoolKeyOf(tls.orderKey()) : null,
+    );
     const givenCa = caFiles && (await admitAuthority(caFiles, options, { store: state.store, clock, log }));
     // Load the key that signs orders now, to detect an invalid key early. With an election, the key is loaded later.
     if (state.election === null) await state.orderKey();
@@ -292,7 +296,11 @@ async function serve(
       endpointsNode: state.endpointsNode,
       view: front.view,
       wrapPorts: parts.wrapPorts,
-      ports: { ...portsOf(parts, baseUrl, { memberTransport, masterTransport }), authorities },
+      ports: {
+        ...portsOf(parts, baseUrl, { memberTransport, masterTransport }),
+        authorities,
+        admission: createAdmission(options, readPin(member.name).etcd, clock),
+      },
     });
     const removeSpool = (): Promise<void> => removeArchivingFiles(options);
     const afterUninstall = createAfterUninstall({ options, state, removeSpool, clock, log });

@@ -1,9 +1,8 @@
-import { randomUUID } from 'node:crypto';
-import { link, rm, unlink } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import { describeError, hasCode, hintOf } from '../../base/errors.ts';
 import { joinMessages, option, readHint, sentences } from '../../base/message.ts';
-import { replaceFile, syncDirectory, writeSynced } from '../../member/durable-file.ts';
+import { createFile, replaceFile } from '../../member/durable-file.ts';
 import { orderKeyFileIn } from '../../protocol/options/option-defaults.ts';
 import { createOrderKey, type OrderKey, OrderKeyError, parseOrderKey } from '../../protocol/signature.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
@@ -41,7 +40,7 @@ export async function openOrderKey(
   const { key, pem } = createOrderKey();
   try {
     await makeDirectory(path.dirname(file));
-    await createAtomically(file, pem);
+    await createFile(file, pem);
   } catch (error) {
     // Another scheduler has just created the key file.
     if (hasCode(error, 'EEXIST')) return await openOrderKey(file, { mayCreate: false });
@@ -62,18 +61,6 @@ export async function noteOrderKeyFile(stateDir: string, file: string): Promise<
 export async function findOrderKeyFile(stateDir: string, given: string | null): Promise<string> {
   const usual = orderKeyFileIn(stateDir);
   return given !== null && given !== usual ? given : await readTextFile(noteIn(stateDir)).catch(() => usual);
-}
-
-/** Creates a file atomically, so that readers never see a partial key. Rejects with EEXIST if the file exists. */
-async function createAtomically(file: string, text: string): Promise<void> {
-  const draft = `${file}.${randomUUID()}`;
-  try {
-    await writeSynced(draft, 'wx', text);
-    await link(draft, file);
-  } finally {
-    await unlink(draft).catch(() => undefined);
-  }
-  await syncDirectory(path.dirname(path.resolve(file)));
 }
 
 function unusable(file: string, cause: unknown): StartError {

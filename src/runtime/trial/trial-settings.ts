@@ -8,6 +8,7 @@ import { replaceFile } from '../../member/durable-file.ts';
 import { NONE } from '../../protocol/options/declined.ts';
 import { givenOptions, OptionsError } from '../../protocol/options/option-sources.ts';
 import type { GivenOptions } from '../../protocol/options/options.ts';
+import { ownUserName } from '../scheduler/scheduler-config.ts';
 import { uninstallNoteIn } from '../state/file-state-store.ts';
 import type { TrialDirectory } from './trial-directory.ts';
 
@@ -97,6 +98,9 @@ export async function writeSettings(directory: TrialDirectory, given: TrialSetti
     listen: '127.0.0.1',
     hostname: '127.0.0.1',
     artifact: 'checkout',
+    // The local Mesos runs every task as its own user. A trial takes the etcd that is there, and `status` names its defects.
+    user: ownUserName(),
+    'allow-defective-etcd': 'true',
     'state-dir': directory.stateDir,
   };
 

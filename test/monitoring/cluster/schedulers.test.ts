@@ -27,7 +27,7 @@ test.skipIf(lacks('etcd', 'setpriv', 'prometheus') || lacksZooKeeper())(
     await prometheus.awaitResult('count(etcd_mesos_cluster_installed) == 2');
     await prometheus.awaitTargets(targetsOf(record, 'supervisor'));
     // This ZooKeeper is open to everybody, and no order key encrypts the CA's key in it.
-    const warnings = ['Warning ca-key-exposed', 'Warning no-archive'];
+    const warnings = ['Warning ca-key-exposed', 'Warning no-archive', 'Warning open-by-default'];
     await prometheus.awaitAlerts(...warnings);
 
     const paused = await runCli([

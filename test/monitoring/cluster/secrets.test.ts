@@ -265,6 +265,7 @@ test.skipIf(lacksZooKeeper())('a scheduler that S3 refuses leaks nothing', async
     `--api-certificate-file=${certificate}`,
     `--zk-framework-persist=zk://${zooKeeper.address}/etcd-mesos`,
     fileOption(trial, 'zk-auth-file', `etcd:${secret('zk-auth-file')}`),
+    `--order-key-file=${trial.directory}/order-key.pem`,
     '--archive=s3://bucket/etcd',
     `--archive-s3-endpoint=http://${address}`,
     '--archive-s3-region=eu-central-1',

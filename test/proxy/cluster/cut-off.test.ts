@@ -29,7 +29,11 @@ test('status names the proxies that a closed cluster does not let in, also if th
   const trial = await startRecoveryTrial(context);
   const authFile = join(trial.directory, 'zk-auth');
   writeFileSync(authFile, 'etcd:secret\n', { mode: 0o600 });
-  trial.start(`--zk-framework-persist=zk://${zooKeeper.address}/etcd`, `--zk-auth-file=${authFile}`);
+  trial.start(
+    `--zk-framework-persist=zk://${zooKeeper.address}/etcd`,
+    `--zk-auth-file=${authFile}`,
+    `--order-key-file=${join(trial.directory, 'order-key.pem')}`,
+  );
   const tokenFile = join(trial.directory, 'wrong.token');
   writeFileSync(tokenFile, 'a-token-that-was-removed\n', { mode: 0o600 });
   await (await trial.startProxy()).awaitStatus('the good proxy', ({ ready }) => ready);

@@ -36,6 +36,8 @@ async function world(context: TestContext) {
       `zk://${zooKeeper.address}/etcd`,
       '--zk-auth-file',
       authFile,
+      '--order-key-file',
+      join(trial.directory, 'order-key.pem'),
     );
   let scheduler = launch();
   const urls = () =>

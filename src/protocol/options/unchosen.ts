@@ -1,0 +1,108 @@
+import { command, commandName, type Message, messageFields, option, sentences } from '../../base/message.ts';
+import { wrongDataOf } from '../etcd-versions.ts';
+import { type Declined, NONE } from './declined.ts';
+import type { OptionProblem } from './option-reading.ts';
+import { OptionsError } from './option-sources.ts';
+import type { SchedulerOptions } from './options.ts';
+
+/* What only the operator can choose, and has not chosen. A new cluster or archive is refused for it (rule D1). */
+
+/** What the members would get without a choice. */
+export interface MemberDefaults {
+  readonly user: string;
+  /** `null` if it is not known before a member runs. */
+  readonly etcdVersion: string | null;
+}
+
+export type KeyChoice = Declined & Pick<SchedulerOptions, 'archiveKeyFile'>;
+
+export const isKeyUnchosen = ({ archiveKeyFile, declined }: KeyChoice): boolean =>
+  archiveKeyFile === null && !declined.includes('archiveKeyFile');
+
+export const UNCHOSEN_KEY = unchosen(
+  '--archive-key-file',
+  'a file for the key of its backups',
+  sentences`Set ${option('--archive-key-file')}. For a new archive, a file that does not exist is created. For backups that any reader can open, set ${option('--archive-key-file', NONE)}.`,
+);
+
+export function unchosenForCluster(
+  options: SchedulerOptions,
+  members: MemberDefaults,
+): readonly OptionProblem[] {
+  return [
+    ...unchosenBackups(options),
+    ...unchosenInZooKeeper(options),
+    ...unchosenUser(options, members),
+    ...unchosenEtcd(options, members),
+  ];
+}
+
+function unchosenBackups(options: SchedulerOptions): readonly OptionProblem[] {
+  if (options.declined.includes('archive')) return [];
+
+  const location = unchosen(
+    '--archive',
+    'a backup location',
+    sentences`Set ${option('--archive')} to a directory or a bucket. To run without backups, set ${option('--archive', NONE)}.`,
+  );
+  return [...(options.archive === null ? [location] : []), ...(isKeyUnchosen(options) ? [UNCHOSEN_KEY] : [])];
+}
+
+function unchosenInZooKeeper({
+  zkState,
+  zkAuthFile,
+  orderKeyFile,
+}: SchedulerOptions): readonly OptionProblem[] {
+  if (zkState === null) return [];
+
+  const login = unchosen(
+    '--zk-auth-file',
+    'a login for ZooKeeper, without which anyone can change its state',
+    sentences`Write a new user:password to a file, and give it to every scheduler as ${option('--zk-auth-file')}.`,
+  );
+  const key = unchosen(
+    '--order-key-file',
+    'a file for its order key, which would otherwise lie in ZooKeeper',
+    sentences`Set ${option('--order-key-file')}. A file that does not exist is created, and every scheduler needs a copy.`,
+  );
+  return [...(zkAuthFile === null ? [login] : []), ...(orderKeyFile === null ? [key] : [])];
+}
+
+function unchosenUser(options: SchedulerOptions, { user }: MemberDefaults): readonly OptionProblem[] {
+  if (options.user !== null || user !== 'root') return [];
+
+  const hint = sentences`Set ${option('--user')} to a user that the agents have. To accept root, set ${option('--user', 'root')}.`;
+  return [unchosen('--user', 'a user for its members, which would otherwise run as root', hint)];
+}
+
+function unchosenEtcd(options: SchedulerOptions, { etcdVersion }: MemberDefaults): readonly OptionProblem[] {
+  const defect = options.allowDefectiveEtcd === 'true' ? null : wrongDataOf(etcdVersion);
+  if (defect === null) return [];
+
+  const hint = sentences`Set ${option('--etcd-binary')} to such an etcd. To accept wrong data, add ${option('--allow-defective-etcd')}.`;
+  return [unchosen('--etcd-binary', `another etcd, because ${defect}`, hint)];
+}
+
+function unchosen(where: string, what: string, hint: Message): OptionProblem {
+  return { code: 'missing', where, ...messageFields(sentences`- ${what} (${option(where)})`), hint };
+}
+
+export function newClusterRefusal(missing: readonly OptionProblem[]): OptionsError {
+  const hint = sentences`The short way is ${command('init')}, which asks what it cannot know, and makes the keys. For a cluster that has lost its state, add ${option('--bootstrap', 'adopt')}, or ${option('--bootstrap', 'restore')} if its members are lost too.`;
+  return new OptionsError([
+    {
+      code: 'missing',
+      where: 'scheduler',
+      message: 'no cluster was created, because a new one needs:',
+      hint,
+    },
+    ...missing,
+  ]);
+}
+
+export function newArchiveRefusal(location: string): OptionsError {
+  const message = `no archive was found in ${location}, and a new one needs:`;
+  return new OptionsError([{ ...UNCHOSEN_KEY, message }, UNCHOSEN_KEY]);
+}
+
+export const HOW_TO_ENCRYPT = sentences`To encrypt the backups, stop the service, and copy them to a new location with ${commandName('backup copy', '--to-key-file')}. Then name that location in ${option('--archive')}, and the key in ${option('--archive-key-file')}.`;

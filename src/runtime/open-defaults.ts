@@ -1,0 +1,38 @@
+import type { Finding } from '../assessment/problems.ts';
+import { type Message, option, sentences } from '../base/message.ts';
+import { NONE } from '../protocol/options/declined.ts';
+import type { SchedulerOptions } from '../protocol/options/options.ts';
+import { HOW_TO_ENCRYPT, isKeyUnchosen, type KeyChoice } from '../protocol/options/unchosen.ts';
+
+/* What a new cluster would be refused for. An existing one goes on, and is not called safe (rule D2). */
+
+export function plainArchiveWarnings(
+  options: KeyChoice & Pick<SchedulerOptions, 'archive'>,
+): readonly Finding[] {
+  if (options.archive === null || !isKeyUnchosen(options)) return [];
+
+  return [
+    warningOf(
+      sentences`without ${option('--archive-key-file')}, whoever reads the backups reads all data. ${HOW_TO_ENCRYPT} To accept this, set ${option('--archive-key-file', NONE)}`,
+    ),
+  ];
+}
+
+/** @param ownUser the user of the members, unless an option names one */
+export function openDefaultWarnings(options: SchedulerOptions, ownUser: string): readonly Finding[] {
+  const warnings = [...plainArchiveWarnings(options)];
+
+  if (options.zkState !== null && options.zkAuthFile === null)
+    warnings.push(
+      warningOf(sentences`anyone can change the state in ZooKeeper; set ${option('--zk-auth-file')}`),
+    );
+  if (options.user === null && ownUser === 'root')
+    warnings.push(
+      warningOf(
+        sentences`the members run as root; move to a cluster with another ${option('--user')}, or accept this with ${option('--user', 'root')}`,
+      ),
+    );
+  return warnings;
+}
+
+const warningOf = (message: Message): Finding => ({ code: 'open-by-default', message });
