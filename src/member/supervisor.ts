@@ -140,7 +140,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
       while (!signal.aborted) {
         await clock.sleep(VOLUME_RETRY_MS, signal);
         if (credentials !== undefined) await credentials.restoreFiles();
-        await volume.readEmptiness();
+        if (!signal.aborted) await volume.readEmptiness();
         // Keep rechecking an empty volume, because its disk may not have been mounted yet.
         const isOpen = volume.known.trouble === null && volume.known.identity !== null;
         if (isOpen || !isEtcdDown() || signal.aborted) continue;
