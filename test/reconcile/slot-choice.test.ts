@@ -3,9 +3,11 @@ import { placementJudgeOf } from '../../src/framework/placement/judge-placement.
 import { placementRulesOf } from '../../src/framework/placement/placement-rules.ts';
 import { decommissionPhases } from '../../src/framework/view/decommission-plan.ts';
 import { membersOf } from '../../src/framework/view/published-members.ts';
+import { concentrationsOf } from '../../src/framework/view/warnings.ts';
 import type { PlacementConstraint } from '../../src/protocol/options/placement-constraint.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { parseRecord, serializeRecord } from '../../src/protocol/record/stored-record.ts';
+import { decide } from '../../src/reconcile/decide.ts';
 import { SmallWorld } from './small-world.ts';
 
 function wholeWorld(size = 5): SmallWorld {
@@ -105,6 +107,24 @@ describe('a scale-down', () => {
     expect(settle(world)).toBe('012');
   });
 
+  it.each([
+    { isBlamed: false, slots: undefined },
+    { isBlamed: true, slots: ['etcd-1', 'etcd-2', 'etcd-3'] },
+  ])('takes failing reads for a death only if the member is to blame: %o', ({ isBlamed, slots }) => {
+    const world = wholeWorld();
+    const seen = world.observe(100);
+    const serving = { isFailing: true, isBlamed, isStuck: false };
+    const members = new Map(
+      [...seen.members].map(([id, view]) => [
+        id,
+        id === world.seat('etcd-0').id ? { ...view, serving } : view,
+      ]),
+    );
+
+    const { record } = decide({ ...world.spec, size: 3 }, world.record, { ...seen, members });
+    expect([record.size, record.slots]).toEqual([3, slots]);
+  });
+
   it('keeps a dead voter until it has a successor, if the cluster has no voter to spare', () => {
     const world = wholeWorld(3);
     world.offersFit = false;
@@ -122,6 +142,7 @@ describe('a scale-down', () => {
     place(world, (index) => ({ zone: 'aabbc'.charAt(index) }));
     scale(world, 3);
 
+    expect(concentrationsOf(world.record)).toEqual([]);
     expect(settle(world)).toBe('024');
   });
 

@@ -5,7 +5,7 @@ import type { PublishedMember } from '../../protocol/api/view.ts';
 import { readPin } from '../../protocol/artifact-pin.ts';
 import { refusalOf } from '../../protocol/etcd-versions.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import { updateCommandOf } from '../../reconcile/pass.ts';
+import { isSurplus, updateCommandOf } from '../../reconcile/pass.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 import { QUOTA_WARNING_RATIO } from '../../reconcile/space/usage.ts';
 import { describeDifference } from '../members/data-comparison.ts';
@@ -102,7 +102,7 @@ function differenceWarnings({ comparison }: SchedulerSnapshot): readonly Finding
 export function concentrationsOf(record: ClusterRecord): readonly Finding[] {
   if (record.size === 1) return [];
   const majority = quorumOf(record.size);
-  const kept = record.seats.filter((seat) => seat.lost === null);
+  const kept = record.seats.filter(({ slot, lost }) => lost === null && !isSurplus({ record }, slot));
   const zones = crowded(
     kept.map(({ zone }) => zone),
     majority,

@@ -1,7 +1,16 @@
 import { CLUSTER_SIZES } from '../../protocol/identifiers.ts';
 import { consequencesOf } from '../losses.ts';
 import { isBeingRemoved, type Membership, mayServeSoon, memberOf } from '../members/membership.ts';
-import { type DraftSeat, isSurplus, type Pass, seatsOf, slotIndexOf, slotsOf } from '../pass.ts';
+import {
+  type DraftSeat,
+  freshStatus,
+  isSurplus,
+  type Pass,
+  seatsOf,
+  slotIndexOf,
+  slotsOf,
+  viewOf,
+} from '../pass.ts';
 import { seatlessMembersOf } from './voters.ts';
 
 /* Chooses the slots of a cluster of a given size: by health, then by placement, and only then by number (rule H14). */
@@ -67,9 +76,16 @@ function conditionOf(pass: Pass, membership: Membership, seat: DraftSeat, member
   const isHealthy = membership.set.healthy.has(memberId);
   if (consequencesOf(seat)?.mayServe === false) return isHealthy ? 'unmanaged' : 'dead';
 
-  // A restart, an election or a scheduler that has only just started must not decide which member leaves.
-  const isInterrupted = pass.record.disruption?.seat === seat.id && seat.absentMs < INTERRUPTION_MS_MAX;
-  return isHealthy || isInterrupted || mayServeSoon(pass, membership, memberId) ? 'serving' : 'down';
+  return isHealthy || isOnItsWayBack(pass, membership, seat, memberId) ? 'serving' : 'down';
+}
+
+/** A restart, an election or a scheduler that has only just started must not decide which member leaves. */
+function isOnItsWayBack(pass: Pass, membership: Membership, seat: DraftSeat, memberId: string): boolean {
+  if (pass.record.disruption?.seat === seat.id) return seat.absentMs < INTERRUPTION_MS_MAX;
+
+  // When a quorum returns, its members pass their first reads one after the other.
+  const serving = freshStatus(pass, seat) === null ? undefined : viewOf(pass, seat)?.serving;
+  return (serving?.isFailing === true && !serving.isBlamed) || mayServeSoon(pass, membership, memberId);
 }
 
 /** For how long a member that the scheduler itself has stopped may be absent before it counts as down. */
