@@ -1,4 +1,4 @@
-import type { Fault } from './fault.ts';
+import { type Fault, ON_VOLUMES } from './fault.ts';
 import type { RandomStream } from './prng.ts';
 import type { World } from './world.ts';
 
@@ -32,6 +32,21 @@ export const SCALING_FAULTS: readonly Fault[] = [
       const size = anotherSize(world, random);
       if (world.startWithSize(size)) say(`an operator restarts the scheduler with ${size} members`);
       return Promise.resolve();
+    },
+  },
+  {
+    name: 'size reduced around the failure of a host',
+    on: ON_VOLUMES,
+    possible: (world) => world.size > 1,
+    inject: async ({ world, random, host, say, undoAfter }) => {
+      const size = random.pick([1, 3].filter((smaller) => smaller < world.size));
+      say(`an operator requests ${size} members, and at about that time the power fails on ${host}`);
+      const events = random.shuffle([() => world.scale(size), () => world.reboot(host)]);
+      for (const event of events) {
+        event();
+        await world.run(random.chance(0.5) ? random.between(1, 2_000) : random.between(1, 15_000));
+      }
+      await undoAfter(random.between(0, 40_000), () => world.startAgent(host));
     },
   },
 ];

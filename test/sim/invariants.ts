@@ -348,7 +348,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
   const votersMax = (clusterId: string, voters: readonly string[]): number => {
     noteSize(clock.monotonicMs());
     const record = options.record();
-    const beyond = (record?.seats ?? []).filter(({ slot }) => indexOf(slot) >= (record?.size ?? 0));
+    const beyond = (record?.seats ?? []).filter(({ slot }) => !isWanted(record, slot));
     const members = clusters.get(clusterId)?.members;
     const staying = voters.filter(
       (id) =>
@@ -512,7 +512,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     require(!state.members.has(data.memberId), 'S8', () =>
       `the volume of ${data.memberId} is destroyed while it is a member`);
     const voters = votersOf(state);
-    const { size, leaving } = options.record() ?? { size: 0, leaving: [] };
+    const leaving = options.record()?.leaving ?? [];
     const healthy = voters.filter((id) => wasHealthy(data.clusterId, id)).length;
     // Also match by member ID, because the path of a MOUNT disk does not contain the volume ID.
     const leavingSeat = leaving.find(
@@ -524,7 +524,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
       `the volume of the surplus member ${data.memberId} is destroyed while only ${healthy} of ${voters.length} voters serve`);
     const slot = slots.get(`${data.clusterId}/${data.memberId}`);
     // A surplus member needs no replacement. If its slot is needed again, a new member is created on another seat.
-    if (isSurplus || slot === undefined || Number(slot.split('-').at(-1)) >= size) return;
+    if (isSurplus || slot === undefined || !isWanted(options.record(), slot)) return;
     if (leaving.some(({ seat }) => seat.host === host && options.wasDiscarded(seat.id))) return;
     // No write has ever depended on a learner (rule E4).
     if (removedLearners.has(`${data.clusterId}/${data.memberId}`)) return;
@@ -662,7 +662,10 @@ function nameOf(process: EtcdProcess): string {
 const isForeign = (member: { readonly peerUrl: string } | undefined): boolean =>
   member?.peerUrl.includes(`//${FOREIGN_NETWORK}`) === true;
 
-const indexOf = (slot: string): number => Number(slot.slice('etcd-'.length));
+/** Whether the record names the slot as one of the cluster's. */
+function isWanted(record: ClusterRecord | null, slot: string): boolean {
+  return record?.slots?.includes(slot) ?? Number(slot.split('-').at(-1)) < (record?.size ?? 0);
+}
 
 /** Returns the seats that the record marks as abandoned because they are unreachable. */
 function absentIn({ seats }: ClusterRecord): string[] {

@@ -22,7 +22,12 @@ const PARENT_ROLE = 'public';
 export const UNREACHABLE_TIMEOUT_MS = 20_000;
 export const LAUNCH_TIMEOUT_MS = 100_000;
 
-export function describeAgent(host: string, index: number, storage: SimStorage): AgentDescription {
+export function describeAgent(
+  host: string,
+  index: number,
+  storage: SimStorage,
+  zone?: string,
+): AgentDescription {
   const disks = [3_000, 5_000].map((value, at): Resource => {
     const root = `${WORK_DIRECTORY}/disks/${at}`;
     return {
@@ -46,7 +51,7 @@ export function describeAgent(host: string, index: number, storage: SimStorage):
     resources:
       storage === 'mount' ? [...plain, ...disks].map((resource) => ({ ...resource, reservations })) : plain,
     attributes: [],
-    domain: null,
+    domain: zone === undefined ? null : { fault_domain: { region: { name: 'local' }, zone: { name: zone } } },
   };
 }
 

@@ -14,6 +14,8 @@ export interface WorldOptions {
   readonly size: number;
   /** Number of agents. */
   readonly hosts: number;
+  /** The zone of each agent. Default: none. */
+  readonly zones?: readonly string[];
   readonly latencyMs: number;
   /** Where members store their data. Default `persistent`. */
   readonly storage?: SimStorage;

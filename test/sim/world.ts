@@ -183,7 +183,7 @@ function createDataCenter(
     clock,
     network,
     ids: (name) => chance.ids(name),
-    agents: basics.hosts.map((host, index) => describeAgent(host, index, storage)),
+    agents: basics.hosts.map((host, index) => describeAgent(host, index, storage, options.zones?.[index])),
     runtimeOf: tasks.containersOf,
     disk: etcd.volumes,
     story: story.add,
