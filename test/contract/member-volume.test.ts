@@ -19,7 +19,7 @@ afterEach(async () => {
 
 async function writeLog(directory: string): Promise<void> {
   await mkdir(directory, { recursive: true });
-  await writeFile(join(directory, '0000000000000000-0000000000000000.wal'), '');
+  await writeFile(join(directory, '0000000000000000-0000000000000000.wal'), 'the start of an entry');
 }
 
 describe('on the file system', () => {

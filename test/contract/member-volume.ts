@@ -67,6 +67,17 @@ export function memberVolumeContract(create: () => Promise<VolumeFixture>): void
     expect(await volume.dataState(1)).toBe('absent');
   });
 
+  test('has empty data until etcd has written to its log', async () => {
+    const fixture = await create();
+    const volume = fixture.connect();
+    await volume.open(fixture.owner ?? owner);
+    await volume.createData(identity);
+    expect(await volume.isEmpty(1)).toBe(true);
+
+    await fixture.fillData(volume, 1);
+    expect(await volume.isEmpty(1)).toBe(false);
+  });
+
   test('may change its slot, but rejects any other owner than the first', async () => {
     const fixture = await create();
     await fixture.connect().open(fixture.owner ?? owner);

@@ -106,7 +106,7 @@ test.each([
       /the leader on \S+ lacks its last write/,
       /starts \(join\)/,
       /hand over the leadership .* the leader’s data is in doubt/,
-      /done replacing the learner of \S+ which has not caught up/,
+      /done replacing the learner of \S+ on \S+ which is not a voter yet/,
     ],
   },
 ])('only damaged members are replaced if $discovery', async ({ seed, situation }) => {
