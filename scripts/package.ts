@@ -29,7 +29,8 @@ See docs/dcos.md and docs/kubernetes.md.
   --kubernetes DIR  prepare Kubernetes too, from the programs in this directory
   --secrets DIR     the keys of Kubernetes, which are created if it does not exist;
                     default: kubernetes in --config
-  --publish         also push the image, and add the repository and the secrets to the attached DC/OS cluster;
+  --publish         also push the image, add the repository to the attached DC/OS cluster, and deliver the keys:
+                    over SSH to its agents or to those in the variable AGENTS, or into its secret store;
                     the output directory must be served at --assets
   --check FILE      build nothing, but check an options file for dcos package install`;
 
@@ -98,7 +99,7 @@ async function run(): Promise<string> {
     ...kubernetesOptionsOf(secrets, site),
   });
   const built = { ...addresses, site, kubernetes };
-  return dcos === null ? nextSteps(directory, built) : publish(built, dcos, process.env);
+  return dcos === null ? nextSteps(directory, built) : await publish(built, dcos, process.env);
 }
 
 /** npm runs scripts in the project's root, and passes the user's working directory in INIT_CWD. */

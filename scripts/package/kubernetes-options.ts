@@ -1,9 +1,11 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { saveKeySets } from '../../src/install/keys/key-sets.ts';
+import { ownUserOf } from '../../src/install/keys/users.ts';
 import { settingsOf } from '../../src/install/start/changes.ts';
 import { type JsonObject, merge } from '../../src/runtime/dcos/package-template.ts';
-import { renderKubernetes, renderKubernetesNode } from './kubernetes-app.ts';
 import { makeSecrets } from './kubernetes-inputs.ts';
+import { chooseControlPlaneHosts, keySetsOf } from './kubernetes-keys.ts';
 import { parseOptionsFile } from './options-file.ts';
 import type { Dcos } from './run-dcos.ts';
 import { installedApp, type Site } from './site.ts';
@@ -16,7 +18,7 @@ export type PackageOptions = Readonly<Record<PackageName, JsonObject>>;
 
 const read = (file: string): unknown => parseOptionsFile(readFileSync(file), file);
 
-/** Creates or completes the secrets and the options files, and returns the options. */
+/** Creates or completes the secrets, the options files and the list for a delivery, and returns the options. */
 export async function prepareKubernetes(
   secrets: string,
   site: Site,
@@ -28,7 +30,13 @@ export async function prepareKubernetes(
   await makeSecrets(secrets);
   shareProxyToken(site.setup.directory, secrets, areNew);
 
-  const options = kubernetesOptionsOf(secrets, site);
+  // Older secrets may lie on every agent, and a delivery must go on looking after them there.
+  const pattern = areNew && !site.usesStore ? await chooseControlPlaneHosts() : '';
+  const hosts = pattern === '' ? {} : { kubernetes: { 'hostname-pattern': pattern } };
+  const completed = kubernetesOptionsOf(secrets, site);
+  const options = { ...completed, kubernetes: merge(hosts, completed.kubernetes) };
+
+  await saveKeySets(site.setup.directory, keySetsOf(secrets, options.kubernetes, options['kubernetes-node']));
   for (const name of PACKAGE_NAMES)
     writeFileSync(optionsFileOf(secrets, name), `${JSON.stringify(options[name], null, 2)}\n`);
   return options;
@@ -75,38 +83,11 @@ export function kubernetesOptionsOf(secrets: string, { setup, options, usesStore
     kubernetes: existsSync(path.join(secrets, 'encryption.key')) ? { 'encryption-key': true } : {},
     node: { 'secrets-directory': settingsOf(nodes)['node.secrets-directory'] ?? '' },
   };
+  const controlPlane = complete('kubernetes', 'kubernetes', merge(toEtcd, fromKeys));
+
+  const { name = 'kubernetes', 'secrets-directory': onAgents } = settingsOf(controlPlane['kubernetes']);
   return {
-    kubernetes: complete('kubernetes', 'kubernetes', merge(toEtcd, fromKeys)),
+    kubernetes: merge(onAgents ? { kubernetes: { user: ownUserOf(name) } } : {}, controlPlane),
     'kubernetes-node': nodes,
   };
-}
-
-/** The secrets that one of the two apps reads. */
-export interface AppSecrets {
-  readonly name: PackageName;
-  readonly user: string;
-  /** Where the files are on this machine. */
-  readonly folder: string;
-  /** Where the app expects them on its agents, or `null` if it reads the secret store. */
-  readonly onAgents: string | null;
-  /** Each file, with its path in the secret store. */
-  readonly files: readonly { readonly file: string; readonly path: string }[];
-}
-
-export function secretsOfApps(directory: string, options: PackageOptions): readonly AppSecrets[] {
-  const apps = [
-    ['kubernetes', 'kubernetes', renderKubernetes, directory, { 'etcd-tls': true }],
-    ['kubernetes-node', 'node', renderKubernetesNode, path.join(directory, 'node'), {}],
-  ] as const;
-  return apps.map(([name, section, render, folder, always]) => {
-    const given = options[name];
-    const onAgents = (given[section] as Record<string, string> | undefined)?.['secrets-directory'] || null;
-    // Only an app that reads the store lists its files.
-    const app = render(merge(given, { [section]: { ...always, 'secrets-directory': '' } }));
-    const files = app.container.volumes.map(({ containerPath, secret = '' }) => ({
-      file: path.basename(containerPath),
-      path: app.secrets[secret]?.source ?? '',
-    }));
-    return { name, user: app.user, folder, onAgents, files };
-  });
 }

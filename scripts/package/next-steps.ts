@@ -1,15 +1,13 @@
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { HOUR_MS } from '../../src/base/duration.ts';
 import { quote } from '../../src/base/shell-quote.ts';
-import { agentCopyLines } from '../../src/install/setup/agent-copy.ts';
-import { copyLinesOf } from '../../src/install/setup/marathon.ts';
-import { settingsOf } from '../../src/install/start/changes.ts';
+import { deliverKeys } from '../../src/install/keys/deliver.ts';
+import { deliverCommand } from '../../src/protocol/delivered-keys.ts';
 import type { Addresses } from './addresses.ts';
 import { RUNTIME_PROGRAMS, TUNNEL_PROGRAMS } from './kubernetes-files.ts';
 import type { KubernetesInputs } from './kubernetes-inputs.ts';
-import { type AppSecrets, optionsFileOf, type PackageOptions, secretsOfApps } from './kubernetes-options.ts';
+import { optionsFileOf, type PackageOptions } from './kubernetes-options.ts';
 import { type Dcos, lineOf } from './run-dcos.ts';
 import type { Site } from './site.ts';
 import { privateKeysOf } from './site-defaults.ts';
@@ -57,12 +55,13 @@ export function nextSteps(directory: string, built: Built): string {
      ${clusterSteps(built)
        .map(({ words }) => lineOf(words))
        .join('\n     ')}
+     ${deliverCommand(built.site.setup.directory)}
 
 4. ${installSteps(built)}`;
 }
 
 /** Runs the steps against the attached cluster, and returns what is left to do. It is safe to repeat. */
-export function publish(built: Built, dcos: Dcos, env: NodeJS.ProcessEnv): string {
+export async function publish(built: Built, dcos: Dcos, env: NodeJS.ProcessEnv): Promise<string> {
   const push = pushOf(built.image);
   if (push !== null) {
     process.stderr.write(`running: ${push}\n`);
@@ -77,7 +76,13 @@ export function publish(built: Built, dcos: Dcos, env: NodeJS.ProcessEnv): strin
     process.stderr.write(`${isNeeded ? 'running' : 'skipping'}: ${lineOf(words)}\n`);
     if (isNeeded) process.stdout.write(dcos.run(...words));
   }
-  return installSteps(built);
+
+  // This comes last, so that an agent that fails leaves only the delivery to repeat.
+  const { setup, usesStore } = built.site;
+  await deliverKeys(setup.directory);
+
+  const later = `For an agent that you add later, run: ${deliverCommand(setup.directory)} AGENT\n`;
+  return `${usesStore ? '' : later}${installSteps(built)}`;
 }
 
 function pushOf(image: string): string | null {
@@ -95,34 +100,8 @@ function clusterSteps({ url, site, kubernetes }: Built): readonly Step[] {
   };
   const directory: Step = { words: ['config', 'set', 'etcd.config', site.setup.directory] };
   if (!kubernetes) return [repository, directory];
-  const { secrets, options } = kubernetes;
-  const setting = { words: ['config', 'set', 'kubectl.kubeconfig', path.join(secrets, 'admin.yaml')] };
-  const stored = secretsOfApps(secrets, options).filter(({ onAgents }) => onAgents === null);
-  return [
-    repository,
-    directory,
-    setting,
-    ...stored.flatMap(({ folder, files }) =>
-      files.map((one) => storeStep(path.join(folder, one.file), one.path)),
-    ),
-  ];
-}
-
-/** Never replaces a secret. */
-function storeStep(file: string, name: string): Step {
-  const isDone = (dcos: Dcos): boolean => {
-    const stored = dcos.ask('security', 'secrets', 'get', name);
-    if (stored === null) return false;
-    // The CLI may indent or escape the lines.
-    if (
-      !readFileSync(file, 'utf8')
-        .split(/\s+/)
-        .every((word) => stored.includes(word))
-    )
-      process.stderr.write(`warning: the secret ${name} seems to differ from ${file}\n`);
-    return true;
-  };
-  return { words: ['security', 'secrets', 'create', '--file', file, name], isDone };
+  const kubeconfig = path.join(kubernetes.secrets, 'admin.yaml');
+  return [repository, directory, { words: ['config', 'set', 'kubectl.kubeconfig', kubeconfig] }];
 }
 
 function installSteps({ site, kubernetes }: Built): string {
@@ -130,7 +109,6 @@ function installSteps({ site, kubernetes }: Built): string {
   if (!kubernetes)
     return `${first}\n\nTo prepare Kubernetes too, add --kubernetes. See docs/kubernetes.md.\n`;
   const { secrets, options, extras, programs } = kubernetes;
-  const apps = secretsOfApps(secrets, options);
   const isPublic = privateKeysOf(options.kubernetes).length === 0;
   const flags = isPublic ? [] : [`--options=${optionsFileOf(secrets, 'kubernetes')}`];
   const lacking = RUNTIME_PROGRAMS.filter((name) => !extras.includes(name)).join(', ');
@@ -141,39 +119,21 @@ function installSteps({ site, kubernetes }: Built): string {
     `Keep a copy of ${secrets}. The backups of etcd do not include it.`,
     lacking && `The nodes' agents need these programs, unless you add them to --kubernetes: ${lacking}.`,
   ];
-  return `${copyStepOf(apps, secrets)}${first}
+  return `${first}
      ${lineOf(['package', 'install', ...flags, 'kubernetes'])}
      dcos kubectl get nodes
 
 ${notes.filter(Boolean).join('\n')}\n`;
 }
 
-function etcdStepOf({ setup, options, usesStore }: Site): string {
-  const copy = usesStore ? [] : copyLinesOf(setup, settingsOf(options)['scheduler.secrets_directory']);
+function etcdStepOf({ setup, options }: Site): string {
   const start = `etcd-mesos start --config ${quote(setup.directory)}`;
   const withheld = privateKeysOf(options).join(', ');
-  if (withheld !== '')
-    return [...copy, `Install or upgrade. The package does not publish ${withheld}.`, `     ${start}`].join(
-      '\n',
-    );
+  if (withheld !== '') return `Install or upgrade. The package does not publish ${withheld}.\n     ${start}`;
 
   return [
-    ...copy,
     `To upgrade a service that is installed, run: ${start}`,
     'Otherwise, install. On macOS and Windows, add --app, because the subcommands exist only for Linux.',
     '     dcos package install etcd',
   ].join('\n');
-}
-
-function copyStepOf(apps: readonly AppSecrets[], secrets: string): string {
-  const sets = apps.flatMap(({ user, folder, onAgents, files }) =>
-    onAgents === null
-      ? []
-      : [{ from: folder, to: onAgents, user, names: files.map(({ file }) => file), identity: 'ca.crt' }],
-  );
-  if (sets.length === 0) return '';
-  const optionFiles = apps.map(({ name }) => optionsFileOf(secrets, name));
-  return `${agentCopyLines('Kubernetes', sets).join('\n')}
-   That is every agent, unless you set hostname-pattern in ${optionFiles.join(' and ')}.
-   Then give each agent only its part of the loop.\n`;
 }

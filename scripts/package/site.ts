@@ -4,6 +4,7 @@ import { createInterface } from 'node:readline/promises';
 import * as z from 'zod';
 import { jsonOf } from '../../src/base/body.ts';
 import { lineOf } from '../../src/base/shell-quote.ts';
+import { readSchedulerKeys } from '../../src/install/keys/key-sets.ts';
 import { DEFAULT_DATA_SIZE, type Facts } from '../../src/install/setup/choices.ts';
 import { assertFitsPackage, DCOS_FILE, packageOptionsOf } from '../../src/install/setup/dcos.ts';
 import { assertUnused, createDirectory } from '../../src/install/setup/new-directory.ts';
@@ -57,7 +58,9 @@ async function readSite(directory: string): Promise<Site> {
   assertComplete(setup);
 
   const { fingerprint } = await wantedBy(setup);
-  const values = merge(await packageOptionsOf(setup, await readGenerated(file)), {
+  // The defaults are for a first install, and its keys never belong to the shared user.
+  const stored = (await readSchedulerKeys(setup)).withOwnUser?.values ?? (await readGenerated(file));
+  const values = merge(await packageOptionsOf(setup, stored), {
     scheduler: { order_key_fingerprint: fingerprint ?? undefined },
   });
   const options: JsonObject = JSON.parse(JSON.stringify(values));

@@ -19,7 +19,7 @@ export interface CommandEntry {
 
 /** The headings of `--help`. Any other command is for daily operation. */
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
-  'Set up on Mesos:': ['init', 'start', 'check', 'permissions', 'move-in', 'uninstall'],
+  'Set up on Mesos:': ['init', 'deliver', 'start', 'check', 'permissions', 'move-in', 'uninstall'],
   'Inspect:': ['describe', 'status', 'endpoints', 'space', 'debug', 'diagnostics'],
   'Back up and recover:': ['backup', 'restore', 'recover', 'recovery', 'drill'],
   'Run a process:': ['scheduler', 'proxy', 'run-member', 'control-plane', 'local'],
@@ -34,6 +34,11 @@ export const COMMANDS: readonly CommandEntry[] = [
     name: 'init',
     summary: 'Write the configuration directory of a new cluster: options, keys and tokens',
     load: () => import('./setup/init.ts'),
+  },
+  {
+    name: 'deliver',
+    summary: 'Copy the keys of a configuration directory to the agents, or into the secret store',
+    load: () => import('./setup/deliver.ts'),
   },
   {
     name: 'start',
@@ -189,5 +194,7 @@ export const DCOS_COMMANDS: readonly CommandEntry[] = [
     summary: 'Print the service’s package options, including the defaults',
     load: () => import('./dcos/describe.ts'),
   },
-  ...COMMANDS.filter((entry) => entry.isService !== true && !['init', 'start'].includes(entry.name)),
+  ...COMMANDS.filter(
+    (entry) => entry.isService !== true && !['init', 'deliver', 'start'].includes(entry.name),
+  ),
 ];

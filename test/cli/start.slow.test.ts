@@ -154,6 +154,25 @@ test('a scheduler with another order key than its options were written for exits
   expect(existsSync(at('etcd/order-key.pem'))).toBe(false);
 });
 
+test('a task that lacks a key, or has another service’s, exits before it acts, and names the delivery', async () => {
+  const { at } = await newDirectory();
+  const words = ['scheduler', '--config', at('etcd'), `--state-dir=${at('state')}`];
+  const asTask = { ORDER_KEY_FINGERPRINT: '0123abcd', MARATHON_APP_ID: '/etcd-mesos-etcd' };
+
+  writeFileSync(at('etcd/service-name'), '/other\n');
+  expect(await runCli(words, asTask)).toMatchObject({
+    code: 14,
+    stderr: expect.stringMatching(/belong to the service \/other, not to \/etcd.*etcd-mesos deliver/s),
+  });
+
+  rmSync(at('etcd/roles'));
+  expect(await runCli(words, asTask)).toMatchObject({
+    code: 2,
+    stderr: expect.stringMatching(/--api-roles-file\) cannot be read.*etcd-mesos deliver/s),
+  });
+  expect([existsSync(at('state')), existsSync(at('archive'))]).toEqual([false, false]);
+});
+
 test('a dcos that lacks a command and exits with 0 does not count as a secret store', async () => {
   const { at, cli } = await onDcos({ store: '' });
   expect((await cli('start')).stderr).toContain('the secret store does not return etcd/');

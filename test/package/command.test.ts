@@ -1,6 +1,9 @@
+import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { describe, expect, type TestContext, test } from 'vitest';
+import { describe, expect, type TestContext, test, vi } from 'vitest';
 import { parseAddresses } from '../../scripts/package/addresses.ts';
 import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
 import { prepareKubernetes } from '../../scripts/package/kubernetes-options.ts';
@@ -9,6 +12,7 @@ import { parseOptionsFile } from '../../scripts/package/options-file.ts';
 import { openDcos } from '../../scripts/package/run-dcos.ts';
 import { openSite } from '../../scripts/package/site.ts';
 import { quote } from '../../src/base/shell-quote.ts';
+import { readKeySets } from '../../src/install/keys/key-sets.ts';
 import { lacks } from '../needs.ts';
 import { temporaryDirectory } from '../proxy/proxy-process.ts';
 import { writeScript } from '../runtime/artifact/fake-parts.ts';
@@ -73,7 +77,11 @@ async function attach(context: TestContext, variant: 'open' | 'enterprise', hasP
   });
   await writeScript(at('docker'), '[ "$1" = buildx ]');
   writeFileSync(at('apps'), '[]');
+  // It runs nothing, and notes which files each agent would get.
+  await writeScript(at('ssh'), `[ "$1" != dead ] && echo "$1" $(tar -tf -) >>${quote(at('delivered'))}`);
   const env = { PATH: `${home}:/usr/bin:/bin` };
+  vi.stubEnv('PATH', env.PATH).stubEnv('AGENTS', 'a').stubEnv('DCOS_URL', undefined);
+  context.onTestFinished(() => void vi.unstubAllEnvs());
   const run = async (secrets = at('secrets')): Promise<string> => {
     const dcos = openDcos(env);
     const site = await openSite(
@@ -82,14 +90,14 @@ async function attach(context: TestContext, variant: 'open' | 'enterprise', hasP
     );
     const options = await prepareKubernetes(secrets, site, dcos);
     const kubernetes = { programs: '', extras: [], secrets, options };
-    return publish({ ...parseAddresses('https://files.example'), site, kubernetes }, dcos, env);
+    return await publish({ ...parseAddresses('https://files.example'), site, kubernetes }, dcos, env);
   };
   const read = (name: string): string => readFileSync(at(name), 'utf8').trim();
   return { at, run, read };
 }
 
 describe.skipIf(lacks('openssl'))('--publish --kubernetes', () => {
-  test('makes the first secrets on open DC/OS, and says which files the agents need', async (context) => {
+  test('makes the first secrets on open DC/OS, and delivers each package’s keys', async (context) => {
     const { at, run, read } = await attach(context, 'open');
     const printed = await run();
     expect(read('changes').split('\n')).toEqual([
@@ -97,11 +105,17 @@ describe.skipIf(lacks('openssl'))('--publish --kubernetes', () => {
       `config set etcd.config ${at('etcd')}`,
       `config set kubectl.kubeconfig ${at('secrets/admin.yaml')}`,
     ]);
-    expect(printed).toMatch(/install -D -o nobody -m 400 -t \/etc\/etcd-mesos-kubernetes .*ca\.key/);
-    expect(printed).toContain(
-      'install -D -o root -m 400 -t /etc/etcd-mesos-kubernetes-node ca.crt bootstrap.pem\n',
-    );
-    expect(printed).not.toContain('admin.pem');
+    expect(printed).toContain(`add later, run: etcd-mesos deliver --config ${quote(at('etcd'))} AGENT`);
+    expect(read('delivered').split('\n')).toEqual([
+      expect.stringMatching(/^a .*order-key\.pem/),
+      expect.stringMatching(/^a (?=.*etcd\.token)(?=.*ca\.key)(?=.*encryption\.key)/),
+      'a ca.crt bootstrap.pem',
+    ]);
+    expect(read('delivered')).not.toContain('admin');
+    expect(await readKeySets(at('etcd'))).toMatchObject([
+      { service: '/kubernetes', user: 'etcd-mesos-kubernetes', onAgents: '/etc/etcd-mesos-kubernetes' },
+      { service: '/kubernetes', user: 'root', onAgents: '/etc/etcd-mesos-kubernetes-node' },
+    ]);
     expect(renderKubernetes(JSON.parse(read('secrets/kubernetes.json'))).secrets).toEqual({});
     writeFileSync(at('etcd/dcos.json'), '{}');
     await expect(run()).rejects.toThrow('the cluster has no secret store');
@@ -116,7 +130,8 @@ describe.skipIf(lacks('openssl'))('--publish --kubernetes', () => {
       at('secrets/kubernetes.json'),
       '{"kubernetes": {"user": "kube", "secrets-directory": "/keys"}}',
     );
-    expect(await run()).toContain('install -D -o kube -m 400 -t /keys etcd.token ');
+    await run();
+    expect((await readKeySets(at('etcd')))[0]).toMatchObject({ user: 'kube', onAgents: '/keys' });
     expect(renderKubernetes(JSON.parse(read('secrets/kubernetes.json'))).env).toMatchObject({
       ETCD_MESOS_FRAMEWORK_NAME: '/team/etcd',
       ETCD_MESOS_PROXY_TOKEN_FILE: 'secrets/etcd.token',
@@ -125,11 +140,43 @@ describe.skipIf(lacks('openssl'))('--publish --kubernetes', () => {
     await expect(run()).rejects.toThrow('etcd does not know the token');
   });
 
+  test('gives the control plane’s keys to some private agents, and names an agent that fails', async (context) => {
+    const { run, read } = await attach(context, 'open');
+    const slaves = [
+      { hostname: '10.0.0.0', attributes: { public_ip: 'true' } },
+      ...['10.0.0.3', '10.0.0.1', '10.0.0.2', 'dead'].map((hostname) => ({ hostname })),
+    ];
+    const router = createServer(({ url }, response) =>
+      response.writeHead(url === '/mesos/master/slaves' ? 200 : 404).end(JSON.stringify({ slaves })),
+    );
+    await once(router.listen(0, '127.0.0.1'), 'listening');
+    context.onTestFinished(() => void router.close().closeAllConnections());
+    vi.stubEnv('AGENTS', '').stubEnv(
+      'DCOS_URL',
+      `http://127.0.0.1:${(router.address() as AddressInfo).port}`,
+    );
+
+    await expect(run()).rejects.toThrow('the keys were not delivered to dead');
+
+    const holdersOf = (file: string) => read('delivered').match(new RegExp(`^\\S+(?=.* ${file})`, 'gm'));
+    expect(holdersOf('ca.key')).toEqual(['10.0.0.1', '10.0.0.2']);
+    expect(holdersOf('bootstrap.pem')).toEqual(['10.0.0.1', '10.0.0.2', '10.0.0.3']);
+    expect(renderKubernetes(JSON.parse(read('secrets/kubernetes.json'))).constraints).toContainEqual([
+      'hostname',
+      'LIKE',
+      '10[.]0[.]0[.]1|10[.]0[.]0[.]2',
+    ]);
+  });
+
   test('fills the secret store once, and makes no second secrets for it', async (context) => {
     const { at, run, read } = await attach(context, 'enterprise');
     await run();
-    expect(await run()).not.toContain('install -D');
-    expect(read('changes').match(/^(package|security)/gm)).toHaveLength(10);
+    const stored = read('changes').match(/^(package|security).*/gm);
+    await run();
+    expect(read('changes').match(/^(package|security).*/gm)).toEqual(stored);
+    expect(existsSync(at('delivered'))).toBe(false);
+    expect(read('store/etcd/order-key-pem')).toBe(read('etcd/order-key.pem'));
+    expect(read('store/kubernetes-first-node/ca-crt')).toBe(read('secrets/node/ca.crt'));
     expect(read('store/kubernetes-node/bootstrap-pem')).toBe(read('secrets/node/bootstrap.pem'));
     await expect(run(at('second'))).rejects.toThrow('already has secrets');
   });

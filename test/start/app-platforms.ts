@@ -18,13 +18,13 @@ import { keepApps, type Task } from '../package/marathon.ts';
 import { writeScript } from '../runtime/artifact/fake-parts.ts';
 import { freePorts } from '../wait.ts';
 import { startZooKeeper } from '../zookeeper-server.ts';
-import { holdMounts } from './hosts.ts';
+import { holdMounts, OWN_ETC } from './hosts.ts';
 import { environmentOf, type OpenPlatform, type TestPlatform } from './site.ts';
 
 /* Marathon and DC/OS for `start`: real schedulers on the agents a and b, each with its own /etc, and without an image. */
 
-const OWN_ETC =
-  'mkdir etc work; mount -t overlay -o "lowerdir=/etc,upperdir=$PWD/etc,workdir=$PWD/work" etc /etc';
+/** As Mesos does, with the user's primary group. The user's name follows. */
+const AS_USER = ['sh', '-c', 'exec setpriv --reuid "$0" --regid "$(id -g "$0")" --clear-groups "$@"'];
 
 async function startAgents(context: TestContext, home: string, id: string) {
   skipUnless(context, !lacksZooKeeper(), 'ZooKeeper');
@@ -40,6 +40,9 @@ async function startAgents(context: TestContext, home: string, id: string) {
   const launch = async (app: MarathonApp, host: string): Promise<Task> => {
     const sandbox = mkdtempSync(join(home, 'sandbox-'));
     const enter = agents.get(host) ?? ['false'];
+    const own = mkdtempSync(join(home, 'tmp-'));
+    if (spawnSync('env', [...enter, 'chown', app.user, sandbox, own]).status !== 0)
+      throw new Error(`Failed to create executor directory '${sandbox}': No such user '${app.user}'`);
     for (const volume of app.container.volumes) {
       if (!('hostPath' in volume)) continue;
       if (spawnSync('env', [...enter, 'test', '-e', volume.hostPath]).status !== 0)
@@ -54,12 +57,13 @@ async function startAgents(context: TestContext, home: string, id: string) {
       ...environmentOf(home),
       ...app.env,
       MESOS_SANDBOX: sandbox,
+      TMPDIR: own,
       ETCD_MESOS_ARTIFACT_IMAGE: '',
       // Each site has an empty ZooKeeper.
       ETCD_MESOS_ZK_FRAMEWORK_PERSIST: `${app.env['ETCD_MESOS_ZK_FRAMEWORK_PERSIST']}-${sites}`,
     };
     const words = ['etcd-mesos', ...app.args, `--port=${port}`, '--listen=127.0.0.1', '--artifact=checkout'];
-    const child = spawn('env', [...enter, 'env', '-C', sandbox, ...words], {
+    const child = spawn('env', [...enter, ...AS_USER, app.user, 'env', '-C', sandbox, ...words], {
       env,
       stdio: ['ignore', 'ignore', 'inherit'],
     });

@@ -42,7 +42,7 @@ async function startsFirst(
   expect(await platform.installation()).toBe(nothing);
   if (hasAgents) {
     const withoutFiles = failed(await start());
-    expect(withoutFiles).toMatch(/was not launched.*HOST_PATH.*It was removed again/s);
+    expect(withoutFiles).toMatch(/was not launched.*It was removed again.*may lack/s);
     expect(await platform.installation()).toBe(nothing);
     succeeded(await copyAsPrinted(withoutFiles));
   }

@@ -20,6 +20,10 @@ async function isolate(words: readonly string[], cwd: string): Promise<ChildProc
   return child;
 }
 
+/** A script for {@link holdMounts} that gives the host an /etc of its own. */
+export const OWN_ETC =
+  'mkdir etc work; mount -t overlay -o "lowerdir=/etc,upperdir=$PWD/etc,workdir=$PWD/work" etc /etc';
+
 /** Runs the script in a new mount namespace, and returns the words that enter it. */
 export async function holdMounts(
   context: TestContext,

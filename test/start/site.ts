@@ -127,9 +127,9 @@ export async function openSite<P extends TestPlatform>(
       ),
     start: (flags = '', name = 'etcd') =>
       attempt(`etcd-mesos start --config ${name} ${platform.startFlags} ${flags}`),
-    /** Runs the loop that a command has printed, if it has printed one. */
+    /** Runs the delivery that a command has printed, if it has printed one. */
     copyAsPrinted: (output: string, agents = 'a b') =>
-      attempt(`AGENTS='${agents}'\n${/^ *for agent in .*?^ *done$/ms.exec(output)?.[0] ?? ':'}`),
+      attempt(`AGENTS='${agents}' ${/etcd-mesos deliver --config \/\S+/.exec(output)?.[0] ?? ':'}`),
     edit(values: object, file = 'etcd/options.json'): void {
       const old: object = JSON.parse(readFileSync(join(home, file), 'utf8'));
       writeFileSync(join(home, file), JSON.stringify({ ...old, ...values }));

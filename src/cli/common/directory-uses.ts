@@ -41,6 +41,7 @@ const unlessSnapshot = (command: Command): readonly DirectoryPart[] =>
 /** A row also holds for the subcommands that have none of their own. */
 export const DIRECTORY_USES: Readonly<Record<string, DirectoryUse>> = {
   init: 'whole',
+  deliver: 'whole',
   start: 'whole',
   check: 'as-scheduler',
   permissions: 'as-scheduler',

@@ -29,7 +29,7 @@ export function deliveryScriptOf(set: AgentKeys): readonly string[] {
     `echo ${quote(set.service)} >${SERVICE_NAME_FILE}; user=${quote(set.user)}; ${AS_ROOT}`,
     ...refuseOtherKeys(set),
     'id "$user" >/dev/null 2>&1 ||',
-    `  $sudo useradd --system --uid ${userIdOf(set.user)} --user-group --shell /bin/false "$user"`,
+    `  $sudo useradd -r -u ${userIdOf(set.user)} -K SYS_UID_MAX=65533 -U -s /bin/false "$user"`,
     ...installFiles(set),
     ...(set.places ?? []).flatMap(preparePlace),
   ];

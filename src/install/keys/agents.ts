@@ -1,7 +1,9 @@
 import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
+import { hasCode } from '../../base/errors.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { askDcos, type DcosCluster, notLoggedIn } from '../../runtime/http/admin-router.ts';
+import { configuredCluster } from '../../runtime/http/dcos-settings.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
 import { SetupError } from '../setup/setup.ts';
 import { say } from '../start/programs.ts';
@@ -20,11 +22,22 @@ const agentsSchema = z.object({
   ),
 });
 
-/** Returns the agents in the variable AGENTS, or else those that DC/OS lists. Its public agents get no keys. */
+/** Returns `null` if `dcos` does not show its settings. */
+export async function attachedCluster(): Promise<DcosCluster | null> {
+  return await configuredCluster(process.env).catch((error: unknown) =>
+    hasCode(error, 'no-cluster') ? null : Promise.reject(error),
+  );
+}
+
+/** Returns the agents in the variable AGENTS, or else those that DC/OS lists. */
 export async function findAgents(cluster: DcosCluster | null): Promise<readonly string[]> {
   const named = process.env['AGENTS']?.match(/\S+/g);
-  if (named != null || cluster === null) return named ?? [];
+  if (named != null) return named;
+  return cluster === null ? [] : await listAgents(cluster);
+}
 
+/** Public agents get no keys. */
+export async function listAgents(cluster: DcosCluster): Promise<readonly string[]> {
   const unlisted = (why: string): SetupError =>
     new SetupError('step-failed', `DC/OS does not list its agents: ${why}`, { hint: NAME_AGENTS });
   const request = { method: 'GET', path: '/mesos/master/slaves', headers: {} } as const;

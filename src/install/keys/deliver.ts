@@ -4,7 +4,6 @@ import { lineOf } from '../../base/shell-quote.ts';
 import { deliverCommand } from '../../protocol/delivered-keys.ts';
 import { failureOf, outdatedTasksOf } from '../../runtime/dcos/absent-scheduler.ts';
 import type { DcosCluster } from '../../runtime/http/admin-router.ts';
-import { configuredCluster } from '../../runtime/http/dcos-settings.ts';
 import { appOf, isRunning } from '../../runtime/http/marathon.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { platformOf } from '../setup/platform-name.ts';
@@ -13,7 +12,7 @@ import { createSecret } from '../start/dcos-secrets.ts';
 import { say } from '../start/programs.ts';
 import { writeStep } from '../start/steps.ts';
 import { agentsFor, type Delivery, deliverToAgents, dueAgentsOf, handOver } from './agent-delivery.ts';
-import { findAgents, NAME_AGENTS } from './agents.ts';
+import { attachedCluster, findAgents, NAME_AGENTS } from './agents.ts';
 import { type AgentKeys, isForAgents, type KeySet, readKeySets, readSchedulerKeys } from './key-sets.ts';
 
 export interface DeliveryRequest extends Pick<Delivery, 'timeoutMs'> {
@@ -55,12 +54,6 @@ export async function deliverKeys(name: string, request: DeliveryRequest = {}): 
   for (const set of forAgents) await handOverIfDue(directory, set, cluster);
 }
 
-async function attachedCluster(): Promise<DcosCluster | null> {
-  return await configuredCluster(process.env).catch((error: unknown) =>
-    hasCode(error, 'no-cluster') ? null : Promise.reject(error),
-  );
-}
-
 async function storeKeys({ from, files }: KeySet): Promise<void> {
   for (const { file, secret } of files) await createSecret(secret, path.join(from, file));
 }
@@ -69,10 +62,11 @@ async function storeKeys({ from, files }: KeySet): Promise<void> {
 async function deliverSets(sets: readonly AgentKeys[], delivery: Delivery): Promise<void> {
   const failed: string[] = [];
   for (const set of sets) {
-    if (agentsFor(set, delivery.agents).length === 0)
-      say(
-        `warning: the keys of ${set.app} are only for agents named ${set.hostPattern}, and none of these is.`,
-      );
+    const matching = agentsFor(set, delivery.agents);
+    if (matching.length < Math.min(2, delivery.agents.length)) {
+      const found = matching.length === 0 ? 'none' : `only ${matching.join()}`;
+      say(`warning: ${set.app} may run only on agents named ${set.hostPattern}, which is ${found} of these.`);
+    }
 
     const agents = delivery.agents.filter((agent) => !failed.includes(agent));
     failed.push(...(await deliverToAgents(set, { ...delivery, agents })));

@@ -119,7 +119,7 @@ export async function readKeySets(directory: string): Promise<readonly KeySet[]>
   const { data } = z.array(keySetSchema).safeParse(await readJson(file));
   if (data === undefined) {
     throw new SetupError('directory-incomplete', `${file} is damaged`, {
-      hint: 'npm run package writes it again, if you add --kubernetes.',
+      hint: 'To write it again, build the packages of Kubernetes.',
     });
   }
   return data.map((set) => ({ ...set, from: path.resolve(directory, set.from) }));

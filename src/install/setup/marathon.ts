@@ -1,4 +1,3 @@
-import { deliverCommand } from '../../protocol/delivered-keys.ts';
 import { directoriesIn, isValues, type Values, valuesOf } from '../../protocol/options/directory-options.ts';
 import { ENVIRONMENT_PREFIX, variableOf } from '../../protocol/options/options.ts';
 import { ownUserOf } from '../keys/users.ts';
@@ -8,10 +7,6 @@ import { serviceOf } from './systemd.ts';
 /** Where the agents keep the files. It is mounted outside the sandbox, which an agent serves to others. */
 export const agentFolderOf = ({ options }: Setup): string =>
   `/etc/${serviceOf('scheduler', options.frameworkName)}`;
-
-export function copyLinesOf({ directory }: Setup, _folder: string): readonly string[] {
-  return [`Deliver the keys to the agents: ${deliverCommand(directory)}`];
-}
 
 /** Returns the object below a key, or an empty one. */
 export function partOf(values: Values, key: string): Values {

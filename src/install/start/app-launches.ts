@@ -1,7 +1,7 @@
 import { formatDuration, MINUTE_MS } from '../../base/duration.ts';
 import type { Clock } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
-import { DELIVERY_ADVICE, MISSING_PATH, NO_SUCH_USER } from '../../protocol/delivered-keys.ts';
+import { MISSING_PATH, NO_SUCH_USER } from '../../protocol/delivered-keys.ts';
 import { exitStatusIn, TASK_EXIT } from '../../protocol/task-exit.ts';
 import { failureOf } from '../../runtime/dcos/absent-scheduler.ts';
 import { explainSchedulerExit } from '../../runtime/exit-code.ts';
@@ -127,9 +127,10 @@ function describeDelay(deployment: Deployment, nowMs: number, { queueAdvice }: L
 /** How Mesos words the end of a task whose container never came up. */
 const LAUNCH_FAILURE = /^Failed to (launch|create executor)|^Executor did not register/;
 
+export const LACKS_USER = 'That agent lacks the app’s user, which a delivery of the keys creates.';
 const DOWNLOAD_ADVICE = 'The agents must be able to download the image, and each file that the app fetches.';
 const LAUNCH_ADVICE: readonly (readonly [cause: RegExp, advice: string])[] = [
-  [NO_SUCH_USER, `A delivery creates the app’s user. ${DELIVERY_ADVICE}`],
+  [NO_SUCH_USER, LACKS_USER],
   [/Failed to fetch/i, 'The agents must be able to download each file that the app fetches.'],
   [/secret/i, 'Each secret that the app names must exist, and the app must be allowed to read it.'],
   [

@@ -10,12 +10,13 @@ import { describeViolations } from '../../runtime/dcos/package-schema.ts';
 import { defaultsOf, merge } from '../../runtime/dcos/package-template.ts';
 import { adminRouterRoute, type DcosCluster } from '../../runtime/http/admin-router.ts';
 import { describeService } from '../../runtime/http/cosmos.ts';
-import { configuredCluster } from '../../runtime/http/dcos-settings.ts';
 import { appOf, dcosWipeCommand, listApps, type MarathonApp } from '../../runtime/http/marathon.ts';
 import { createSchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
+import { attachedCluster } from '../keys/agents.ts';
+import { inspectAgentKeys } from '../keys/start-keys.ts';
+import { SHARED_USER } from '../keys/users.ts';
 import { DCOS_FILE, dcosEtcd, packageKeysFor, packageOptionsOf, readPackageFile } from '../setup/dcos.ts';
-import { copyLinesOf } from '../setup/marathon.ts';
 import { jsonText, type Setup, SetupError } from '../setup/setup.ts';
 import { type AppWatch, watchApp } from './app-watch.ts';
 import { changesBetween, settingsOf } from './changes.ts';
@@ -64,9 +65,7 @@ interface Dcos {
 
 export async function openDcos(setup: Setup, waiter: Waiter): Promise<Platform> {
   const { clock } = waiter;
-  const cluster = await configuredCluster(process.env).catch((error: unknown) =>
-    hasCode(error, 'no-cluster') ? null : Promise.reject(error),
-  );
+  const cluster = await attachedCluster();
   const dcos: Dcos = { setup, cluster, appId: path.posix.join('/', setup.options.frameworkName), waiter };
   const { look, restarting } = watchApp(
     {
@@ -198,6 +197,7 @@ async function inspect(
     old === null && cluster !== null
       ? await findTwin(wanted.options.frameworkName, () => listApps(cluster))
       : {};
+  const keys = await inspectAgentKeys(wanted, old && userOf(old), cluster);
 
   const install = ['dcos', 'package', 'install', 'etcd'];
   // The plan has made the same check.
@@ -228,26 +228,32 @@ async function inspect(
     twin,
     hasState: null,
     build: null,
-    copyLines: agentFolder ? copyLinesOf(wanted, agentFolder) : null,
+    copyLines: keys.copyLines,
     agentFolder,
     absentLocations: [],
     changes: changes.map(classify),
     outdated: secrets.outdated,
     problems,
-    notes: [...generated.notes, ...notes],
+    notes: [...generated.notes, ...notes, ...keys.notes],
     prepare: [
       ...when(
         old !== null && (isUpgrade || !hasSubcommand),
         commandStep(...install, '--cli', '--yes', `--package-version=${version}`),
       ),
       ...secrets.prepare,
+      ...keys.prepare,
     ],
     restart: isSame ? [restart()] : [restart(), ...generated.write],
-    tidy: isSame ? generated.write : [],
+    tidy: [...(isSame ? generated.write : []), ...keys.tidy],
     revert: [takeBack, ...generated.putBack],
     withdraw: [takeBack],
     fallback: await inspectFallback(wanted.directory, installedValues, wayBackTo, dcos.waiter.clock),
   };
+}
+
+function userOf(values: Values): string {
+  const settings = settingsOf(values);
+  return settings['scheduler.user'] || (settings['service.user'] ?? SHARED_USER);
 }
 
 /** An empty option is one that is not set. */
