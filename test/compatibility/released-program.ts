@@ -43,6 +43,12 @@ export const WITH_RESTRICTED_UNITS: Release = {
 };
 /** The first release with `backup follow`. */
 export const WITH_FOLLOWER: Release = { name: '0.8', commit: 'e1ad5607', optionTable: PREVIOUS.optionTable };
+/** The last release whose scheduler creates an open cluster by default. */
+export const OPEN_BY_DEFAULT: Release = {
+  name: '0.9',
+  commit: '5ad17f0c',
+  optionTable: PREVIOUS.optionTable,
+};
 export const RELEASES: readonly Release[] = [FIRST, PREVIOUS];
 
 /** Builds a release and returns its entry script. */

@@ -1,22 +1,14 @@
-import { expect, type TestContext, test } from 'vitest';
+import { expect, test } from 'vitest';
 import {
   releasedProgram,
   WITH_FOLLOWER,
   WITH_RESTRICTED_UNITS,
   WITH_START,
 } from '../compatibility/released-program.ts';
-import { clock, runUntilStopped, until } from '../wait.ts';
+import { until } from '../wait.ts';
 import { dropIn } from './hosts.ts';
-import {
-  failed,
-  installBuild,
-  onSystemd,
-  openSite,
-  type Site,
-  SOCKET,
-  succeeded,
-  WAIT_MS_MAX,
-} from './site.ts';
+import { failed, installBuild, onSystemd, openSite, SOCKET, succeeded, WAIT_MS_MAX } from './site.ts';
+import { startWriter } from './writer.ts';
 
 const ETCDCTL = `etcdctl --endpoints ${SOCKET} --command-timeout 20s`;
 const BOB = '0123456789abcdef'.repeat(4);
@@ -24,30 +16,6 @@ const LOGIN = { credentials: { etcd: 'of-the-scheduler' } };
 const OPERATORS_EDITS = `echo ETCD_MESOS_ARCHIVE_KEEP_FULLS=17 >/etc/mine.env
   ${dropIn('etcd-mesos-etcd', 'EnvironmentFile=/etc/mine.env')}
   ${dropIn('etcd-proxy-etcd', 'User=root')}`;
-
-/** Writes one key after another through the proxy. */
-function startWriter(context: TestContext, { attempt, run }: Site) {
-  const acknowledged: string[] = [];
-  const stop = runUntilStopped(async (signal) => {
-    for (let count = 0; !signal.aborted; count += 1) {
-      const { code } = await attempt(`${ETCDCTL} put key-${count} value`);
-      if (code === 0) acknowledged.push(`key-${count}`);
-      await clock.sleep(500, signal);
-    }
-  });
-  context.onTestFinished(stop);
-  const expectAll = async (): Promise<void> => {
-    const expected = [...acknowledged];
-    const stored = await until('a read', WAIT_MS_MAX, () => run(`${ETCDCTL} get key- --prefix --keys-only`));
-    expect(expected.filter((key) => !stored.includes(`${key}\n`))).toEqual([]);
-  };
-  const expectProgress = async (): Promise<void> => {
-    const { length } = acknowledged;
-    await until('another write', WAIT_MS_MAX, () => acknowledged.length > length);
-    await expectAll();
-  };
-  return { stop, expectAll, expectProgress };
-}
 
 test('a cluster loses no write from its install by release 0.6 to its uninstall, with an operator’s drop-ins', async (context) => {
   const release = await releasedProgram(context, WITH_START);
@@ -78,7 +46,7 @@ test('a cluster loses no write from its install by release 0.6 to its uninstall,
   edit({ scheduler: `http://127.0.0.1:${platform.port}` }, 'etcd/proxy/proxy.json');
   await run(`echo ${BOB} >bob.token; echo ${BOB} bob destroy >>etcd/roles`);
   succeeded(await start());
-  const writer = startWriter(context, site);
+  const writer = startWriter(context, site, () => ETCDCTL);
   await writer.expectProgress();
 
   installBuild(home, nextRelease);

@@ -3,7 +3,9 @@ import path from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { type Command, Option } from 'commander';
 import { describeError } from '../../base/errors.ts';
+import { hideCredentials } from '../../base/hide-credentials.ts';
 import { lineOf } from '../../base/shell-quote.ts';
+import { type AdoptionRequest, prepareAdoption } from '../../install/adopt/adoption.ts';
 import type { CheckLine } from '../../install/check/check-line.ts';
 import { checkSetup } from '../../install/check/check-setup.ts';
 import { deliveryLines } from '../../install/keys/instruction.ts';
@@ -13,6 +15,7 @@ import { assertUnused, createDirectory } from '../../install/setup/new-directory
 import { describeAccess, type ProxyAccess, proxyAddressesOf } from '../../install/setup/proxy-access.ts';
 import { gapsOf, ownFileKeysOf, type Setup, SetupError } from '../../install/setup/setup.ts';
 import { directoriesIn, isBucket } from '../../protocol/options/directory-options.ts';
+import { urlKind } from '../../protocol/options/option-kinds.ts';
 import { readOptionTable } from '../../protocol/options/option-reader.ts';
 import { givenOptions, throwIfAny } from '../../protocol/options/option-sources.ts';
 import { SCHEDULER_TABLE } from '../../protocol/options/option-table.ts';
@@ -29,7 +32,7 @@ import { printLine } from '../common/output.ts';
 import { showOptions } from '../help/table-options.ts';
 import { parseGroup } from '../proxy/proxy-flags.ts';
 
-interface Flags extends Facts, ProxyAccess {
+interface Flags extends Facts, ProxyAccess, Partial<Omit<AdoptionRequest, 'runWith'>> {
   readonly config?: string;
   readonly check: boolean;
 }
@@ -69,6 +72,18 @@ export function register(command: Command): void {
         .default(2 * 1024 ** 3, '2GiB'),
     )
     .option('--no-check', 'Write the directory without checking Mesos, the backups and etcd')
+    .optionsGroup('For a running scheduler that has no directory:')
+    .addOption(
+      new Option(
+        '--adopt [service]',
+        'Keep the options and the order key of this process ID, Marathon app or DC/OS service',
+      ).conflicts('dataSize'),
+    )
+    .option(
+      '--marathon <url>',
+      'Marathon’s address, if it runs that scheduler',
+      parserOf(urlKind(['http', 'https'])),
+    )
     .optionsGroup('Who may use the proxy:')
     .option('--socket-group <group>', 'A group that may use the proxy’s socket, besides root', parseGroup)
     .addOption(
@@ -87,17 +102,22 @@ async function init(command: Command): Promise<void> {
   const typed = givenOptions(inputs);
   throwIfAny(readOptionTable(SCHEDULER_TABLE, inputs).findings.doubts);
 
-  const given = process.stdin.isTTY ? await askForRest(command, typed) : typed;
+  const isNew = command.opts<Flags>().adopt === undefined;
+  const given = process.stdin.isTTY && isNew ? await askForRest(command, typed) : typed;
   const flags = command.opts<Flags>();
   if (!flags.config) command.error('error: init needs --config with the name of a new directory');
   const directory = path.resolve(flags.config);
   await assertUnused(directory);
-  const setup = await createDirectory(directory, { ...flags, given }, async (draft) => {
+
+  const { adopt } = flags;
+  const adoption = adopt === undefined ? undefined : await prepareAdoption({ ...flags, adopt }, given);
+  const setup = await createDirectory(directory, { ...flags, given, adoption }, async (draft) => {
     if (flags.loopback === draft.options.port)
       command.error('error: --loopback names the scheduler’s own --port');
     if (flags.runWith.startsWith('dcos')) await assertFitsPackage(draft);
     if (flags.check) await check(draft, flags);
   });
+  for (const remark of adoption?.remarks ?? []) printLine(remark);
   for (const line of await nextSteps(setup, flags)) printLine(line);
 }
 
@@ -131,7 +151,7 @@ async function askForRest(command: Command, typed: Partial<GivenOptions>): Promi
     );
   };
   for (const option of command.options.filter(
-    ({ required, long }) => required && long !== '--socket-group',
+    ({ required, long }) => required && long !== '--socket-group' && long !== '--marathon',
   )) {
     const name = option.attributeName();
     if (command.getOptionValue(name) && command.getOptionValueSource(name) !== 'default') continue;
@@ -197,7 +217,8 @@ async function nextSteps(setup: Setup, flags: Flags): Promise<readonly string[]>
   const { runWith } = flags;
   const { directory, options } = setup;
   const sudo = runWith === 'systemd' && process.getuid?.() !== 0 ? ['sudo'] : [];
-  const marathon = runWith === 'marathon' ? ['--marathon', 'http://MARATHON:8080'] : [];
+  const marathon =
+    runWith === 'marathon' ? ['--marathon', hideCredentials(flags.marathon ?? 'http://MARATHON:8080')] : [];
   return [
     '',
     `Wrote ${directory}. Keep a copy outside this site: without it, the backups cannot be read.`,

@@ -11,6 +11,7 @@ import { parseNonEmpty } from '../common/option-values.ts';
 import { printLine } from '../common/output.ts';
 import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 import { addOperationOptions, type OperationFlags, operate, type Result } from '../operations/operation.ts';
+import { assertNoPlainClient } from './tls-close.ts';
 import { registerIssue } from './tls-issue.ts';
 import { registerRevoke } from './tls-revoke.ts';
 import { tlsTable } from './tls-table.ts';
@@ -55,8 +56,14 @@ export function register(command: Command): void {
           new Option('--abandon', 'Roll back the rotation that is in progress').conflicts('generate'),
         );
     }
+    if (verb === 'close' && dcosMode() !== null)
+      plan.option('--lock-out', 'Proceed even if a Marathon app still uses the cluster without a token');
     plan.action(
-      async (flags: OperationFlags & Partial<Record<(typeof CONSENTS)[number] | 'abandon', true>>) => {
+      async (
+        flags: OperationFlags & Partial<Record<(typeof CONSENTS)[number] | 'abandon' | 'lockOut', true>>,
+      ) => {
+        if (verb === 'close' && flags.lockOut !== true) await assertNoPlainClient(flags, plan);
+
         const given = CONSENTS.filter((name) => flags[name]).map((name) => `${name}=true`);
         const query = given.length === 0 ? '' : `?${given.join('&')}`;
         const path = flags.abandon ? TLS_PATHS.abandon : `${TLS_PATHS.status}/${verb}`;

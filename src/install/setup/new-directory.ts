@@ -23,13 +23,17 @@ import {
   optionSpec,
 } from '../../protocol/options/options.ts';
 import { createOrderKey } from '../../protocol/signature.ts';
+import { merge } from '../../runtime/dcos/package-template.ts';
 import { fileChunks } from '../../runtime/machine/file-hash.ts';
 import { makeDirectory } from '../../runtime/machine/make-directory.ts';
 import { readSecretText } from '../../runtime/machine/secret-file.ts';
 import { unlessAbsent } from '../../runtime/machine/unless-absent.ts';
 import { listenUrlOf } from '../../runtime/proxy/client-listeners.ts';
+import type { Adoption } from '../adopt/adoption.ts';
 import { ownUserOf } from '../keys/users.ts';
+import { ADOPTION_FILE } from './adoption-note.ts';
 import { type Facts, withChoices } from './choices.ts';
+import { findClosedFolder } from './closed-folder.ts';
 import { DCOS_FILE, packageOptionsOf } from './dcos.ts';
 import { agentFolderOf, marathonAppOf } from './marathon.ts';
 import { type ProxyAccess, proxyAddressesOf } from './proxy-access.ts';
@@ -37,6 +41,11 @@ import { assertHoldsNoData, jsonText, readSetup, type Setup, SetupError } from '
 import { proxyUnitOf, schedulerUnitOf, serviceOf, unitOf } from './systemd.ts';
 
 type Files = Readonly<Record<string, string>>;
+
+interface Request extends Facts, ProxyAccess {
+  readonly given: Partial<GivenOptions>;
+  readonly adoption?: Adoption | undefined;
+}
 
 const SNAPSHOT_FILE = 'initial-snapshot';
 
@@ -69,10 +78,10 @@ export async function assertUnused(directory: string): Promise<void> {
  */
 export async function createDirectory(
   directory: string,
-  request: Facts & ProxyAccess & { readonly given: Partial<GivenOptions> },
+  request: Request,
   check: (draft: Setup) => Promise<void>,
 ): Promise<Setup> {
-  const chosen = withChoices(request.given, request);
+  const chosen = request.adoption?.given ?? withChoices(request.given, request);
   assertSuitable(chosen, request);
   assertHoldsNoData(directory, chosen);
   const [parent, prefix] = [path.dirname(directory), `.${path.basename(directory)}.unfinished-`];
@@ -107,11 +116,11 @@ export async function createDirectory(
   return await readSetup(directory);
 }
 
-function assertSuitable(chosen: Partial<GivenOptions>, { runWith }: Facts): void {
+function assertSuitable(chosen: Partial<GivenOptions>, { runWith, adoption }: Request): void {
   const needed: readonly OptionKey[] = [
     'archive',
     ...(runWith === 'systemd' ? [] : ['zkState' as const]),
-    ...(runWith === 'marathon' ? ['artifactImage' as const] : []),
+    ...(runWith === 'marathon' && adoption === undefined ? ['artifactImage' as const] : []),
   ];
   const problem = (key: OptionKey, verb: string, hint: string) => {
     const flag = `--${optionSpec(key).name}`;
@@ -137,8 +146,7 @@ async function privateSnapshotIn({ initialSnapshot }: Partial<GivenOptions>): Pr
   if ((found.mode & constants.S_IROTH) === 0) return file;
 
   for (const name of [file, path.resolve(initialSnapshot)]) {
-    for (let folder = path.dirname(name); folder !== '/'; folder = path.dirname(folder))
-      if (((await stat(folder)).mode & constants.S_IXOTH) === 0) return file;
+    if ((await findClosedFolder(name)) !== null) return file;
   }
   return null;
 }
@@ -146,20 +154,21 @@ async function privateSnapshotIn({ initialSnapshot }: Partial<GivenOptions>): Pr
 /** @param copied the options whose file is in the directory already */
 async function secretsAndOptions(
   chosen: Partial<GivenOptions>,
-  { client }: Facts,
+  { client, adoption }: Request,
   copied: Files,
 ): Promise<Files> {
   const secret = (): string => randomBytes(32).toString('hex');
   const [admin, proxy] = [secret(), secret()];
-  const made: Partial<Record<OptionKey, readonly [name: string, text: string]>> = {
-    orderKeyFile: ['order-key.pem', createOrderKey().pem],
-    archiveKeyFile: ['archive.key', `${secret()}\n`],
+  const made: Partial<Record<OptionKey, readonly [name: string, text: string | undefined]>> = {
+    orderKeyFile: ['order-key.pem', adoption?.orderKeyPem ?? createOrderKey().pem],
+    archiveKeyFile: ['archive.key', adoption?.hasArchive === true ? undefined : `${secret()}\n`],
     apiRolesFile: ['roles', ''],
     ...(chosen.zkState != null && { zkAuthFile: ['zk.auth', `etcd-mesos:${secret()}\n`] }),
   };
   const files: Record<string, string> = {
     [ADMIN_TOKEN_FILE]: `${admin}\n`,
     [`${PROXY_FOLDER}/proxy.token`]: `${proxy}\n`,
+    ...(adoption && { [ADOPTION_FILE]: jsonText(adoption.note) }),
   };
   const values = { ...anchoredAt(process.cwd(), valuesOf(chosen)), ...copied };
   for (const key of OPTION_KEYS.filter(
@@ -179,13 +188,16 @@ async function secretsAndOptions(
   return { ...files, [OPTIONS_FILE]: jsonText(values) };
 }
 
-async function schedulerFiles(setup: Setup, { runWith }: Facts): Promise<Files> {
+async function schedulerFiles(setup: Setup, { runWith, adoption }: Request): Promise<Files> {
   const service = serviceOf('scheduler', setup.options.frameworkName);
   if (runWith === 'systemd') return { [`${service}.service`]: unitOf(await schedulerUnitOf(setup.options)) };
-  if (runWith === 'marathon') return { [MARATHON_FILE]: jsonText(marathonAppOf(setup)) };
+  if (runWith === 'marathon')
+    return { [MARATHON_FILE]: jsonText(marathonAppOf(setup, adoption?.definition)) };
   const onAgents = { secrets_directory: agentFolderOf(setup), user: ownUserOf(setup.options.frameworkName) };
   const scheduler = { standby: true, ...(runWith === 'dcos' && onAgents) };
-  return { [DCOS_FILE]: jsonText(await packageOptionsOf(setup, { scheduler })) };
+  return {
+    [DCOS_FILE]: jsonText(await packageOptionsOf(setup, merge({ scheduler }, adoption?.definition ?? {}))),
+  };
 }
 
 /** The files that a proxy shares with the scheduler. */

@@ -52,7 +52,10 @@ function guessAppField(name: string): Holds | undefined {
     : undefined;
 }
 
-/** A former credential may have been revoked, and a former release may not read what the new one has stored. */
-export function mustNotReturn({ holds, before }: ServiceChange): boolean {
-  return holds === 'release' || (holds !== undefined && Boolean(before));
+/**
+ * A former credential may have been revoked, and a former release may not read what the new one has stored. A first login
+ * for ZooKeeper revokes the access without one.
+ */
+export function mustNotReturn({ option, holds, before }: ServiceChange): boolean {
+  return holds === 'release' || option === 'zkAuthFile' || (holds !== undefined && Boolean(before));
 }

@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { EXIT } from '../../runtime/exit-code.ts';
+import { ADOPTION_ADVICE } from '../setup/adoption-note.ts';
 import { WAYS_PAST_BACKUPS } from './old-backups.ts';
 import type { Observation } from './plan.ts';
 import type { Exit } from './platform.ts';
@@ -18,6 +19,7 @@ export function adviceAfter(seen: Observation, exit: Exit, isDown: boolean): rea
     lines.push(
       'It has found the order key or the members of another cluster with this name, and has changed nothing.',
       'Use that cluster’s directory, or run init with another --framework-name.',
+      ADOPTION_ADVICE,
     );
     if (copyLines !== null && agentFolder !== undefined) {
       lines.push(

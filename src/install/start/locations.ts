@@ -50,6 +50,8 @@ export interface Claim {
   readonly expectsData: boolean;
   /** Whether the operator has said that the scheduler of an existing archive is lost. */
   readonly mayTakeArchive: boolean;
+  /** The user of an adopted scheduler that has written there, and whose place the service takes. */
+  readonly formerUid?: number | null | undefined;
 }
 
 export type FolderPlan =
@@ -84,7 +86,7 @@ export function planFolder({ path, content, uid, missingMount }: Folder, claim: 
   if (content === 'absent') return { action: 'give', words: create };
   // Root needs to own nothing.
   if (claim.uid === 0) return { action: 'keep' };
-  if (content === 'empty') return { action: 'give', words: chown };
+  if (content === 'empty' || uid === claim.formerUid) return { action: 'give', words: chown };
   if (content === 'archive' && claim.mayTakeArchive) return { action: 'take', words: chown };
   return {
     action: 'leave',

@@ -131,6 +131,12 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
   return { inspect, look, accepts, command };
 }
 
+/** Returns `null` if there is no such app. */
+export async function readMarathonApp(address: string, id: string): Promise<Values | null> {
+  const answer = await request('GET', `${address.replace(/\/+$/, '')}/v2/apps${path.posix.join('/', id)}`);
+  return answer && partOf(answer, 'app');
+}
+
 /** Any other server, such as a Mesos master, also says that it has no such app. Marathon always has the list. */
 async function findTwinAt(base: string, { options }: Wanted): ReturnType<typeof findTwin> {
   const listing = request('GET', `${base}/v2/apps`);

@@ -1,6 +1,7 @@
 import { assess } from '../../assessment/assess.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { PlatformName } from '../setup/platform-name.ts';
+import { closingSteps } from './closing.ts';
 import type { Platform } from './platform.ts';
 import { when } from './steps.ts';
 
@@ -13,6 +14,9 @@ export function nextSteps(
   const next = (...words: readonly string[]): string => `Next: ${platform.command(...words).typed}`;
   if (view.move?.state === 'waiting')
     return ['Move each client to a proxy, one at a time. See docs/migrate.md.', next('move-in', 'rehearse')];
+
+  const closing = closingSteps(view, platform);
+  if (closing.length > 0) return closing;
 
   const update = view.plans.find((plan) => plan.name === 'update');
   if (update !== undefined && update.status !== 'COMPLETE') {

@@ -8,6 +8,7 @@ import { placeOf } from '../../runtime/archive/scheduler-places.ts';
 import { readTextFile } from '../../runtime/machine/text-file.ts';
 import { digestOf, digestText, FILES_LOOK_MS } from '../../runtime/scheduler/named-files.ts';
 import { openOrderKey } from '../../runtime/state/order-key-file.ts';
+import { readAdoptionNote } from '../setup/adoption-note.ts';
 import { ownFileKeysOf, readSetup, type Setup } from '../setup/setup.ts';
 import { schedulerOriginProblems } from './move-from-check.ts';
 import { newFileSteps } from './new-key.ts';
@@ -72,7 +73,13 @@ export async function wantedBy(setup: Setup, newFiles: Settings = {}): Promise<W
         : digestText(text, orderKey);
     digests[option] = { name, digest };
   }
-  return { ...setup, newFiles, fingerprint: fingerprintOf(orderKey), digests };
+  return {
+    ...setup,
+    newFiles,
+    fingerprint: fingerprintOf(orderKey),
+    digests,
+    adoption: await readAdoptionNote(directory),
+  };
 }
 
 async function waitForAnswer(platform: Platform, waiter: Waiter): Promise<Sighting> {

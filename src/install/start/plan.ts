@@ -2,16 +2,17 @@ import path from 'node:path';
 import { joinDistinctLines, type Message, sentences } from '../../base/message.ts';
 import type { NamedFiles } from '../../protocol/api/named-files.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
-import { DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
 import { forbiddenChanges, oneStartFlagsOf } from '../../protocol/options/option-groups.ts';
-import { type OptionKey, optionSpec, type SchedulerOptions } from '../../protocol/options/options.ts';
+import { type OptionKey, optionSpec } from '../../protocol/options/options.ts';
 import { WATCHING } from '../../protocol/released-sentences.ts';
 import { objectionToQuota } from '../../reconcile/updates/quotas.ts';
 import { EXIT } from '../../runtime/exit-code.ts';
 import { SetupError } from '../setup/setup.ts';
 import { mustNotReturn } from './classify-change.ts';
+import { switchProblems } from './closing.ts';
 import { hasChangedFile } from './differences.ts';
 import { backupsInTheWay, beginsAfterUninstall, WAYS_PAST_BACKUPS } from './old-backups.ts';
+import { anotherCluster, isIntruder, twinError, whyAnotherCluster } from './ownership.ts';
 import { withFallback } from './plan-fallback.ts';
 import type {
   Answer,
@@ -68,7 +69,7 @@ export function planScheduler(seen: Observation, consent: Consent): Plan | Setup
   const whyForeign = whyAnotherCluster(seen);
   if (service.twin !== undefined && !consent.replacesOther) return twinError(service.name, service.twin);
   if (whyForeign !== null && !consent.replacesOther && !isIntruder(seen))
-    return anotherCluster(service.name, whyForeign);
+    return anotherCluster(service.name, whyForeign, service.installed?.fingerprint === null);
   const problems = [
     ...service.problems,
     ...newMistakes(seen),
@@ -208,48 +209,6 @@ export function withdrawsAfter({ withdraw }: Plan, { code, unlaunched }: Exit): 
   return withdraw.length > 0 && (unlaunched !== undefined || REFUSING_EXITS.includes(code));
 }
 
-/** Whether another directory's service has been installed over this directory's cluster, or has no cluster at all. */
-function isIntruder({ wanted, sighting }: Observation): boolean {
-  if (sighting.state === 'failed') return sighting.exit.code === EXIT.otherCluster;
-  if (sighting.state !== 'answers') return false;
-
-  // A scheduler of an earlier release runs with whichever key it finds.
-  const option = optionSpec('orderKeyFile').name;
-  const running = sighting.view.scheduler.files?.[option]?.atStart;
-  return running != null && running === wanted.digests[option]?.digest;
-}
-
-function whyAnotherCluster({ wanted, service: { installed }, acceptsToken }: Observation): string | null {
-  if (installed === null) return null;
-  if (installed.fingerprint !== null)
-    return installed.fingerprint === wanted.fingerprint ? null : 'it has another order key';
-  if (acceptsToken !== null)
-    return acceptsToken ? null : 'its scheduler accepts none of the directory’s tokens';
-  if (installed.options === null) return 'no scheduler answers, and its options cannot be read';
-  if (installed.options.orderKeyFile === null && wanted.fingerprint !== null)
-    return 'it has another order key';
-  const shapeOf = ({ size, archive, archiveCopy }: SchedulerOptions): string =>
-    `size ${size ?? DEFAULT_CLUSTER_SIZE} and backups in ${[archive, archiveCopy].filter(Boolean).join(' and ')}`;
-  const shape = shapeOf(installed.options);
-  return shape === shapeOf(wanted.options) ? null : `no scheduler answers, and it has ${shape}`;
-}
-
-function anotherCluster(name: string, why: string): SetupError {
-  return new SetupError('other-cluster', `${name} seems to belong to another cluster: ${why}`, {
-    hint:
-      'Nothing was changed. Use that cluster’s directory, or run init with another --framework-name.\n' +
-      'To give the service this directory all the same, add --replace-service. That may cost the other cluster its members.',
-  });
-}
-
-function twinError(name: string, twin: string): SetupError {
-  return new SetupError('other-cluster', `the app ${twin} already runs schedulers with this framework name`, {
-    hint:
-      `Nothing was changed. To let ${name} take its place, delete that app first. For a second cluster, run init with another --framework-name.\n` +
-      'If that app uses another Mesos, add --replace-service, which leaves it running.',
-  });
-}
-
 function wrongSite(
   { wanted, service, sighting, storedMasters }: Observation,
   consent: Consent,
@@ -301,6 +260,7 @@ function harmfulChanges({ wanted, service, sighting }: Observation): readonly Me
   ).filter(({ keyFile }) => differing.includes(optionSpec(keyFile).name));
   return [
     ...forbiddenChanges(before, wanted.options),
+    ...switchProblems(wanted, sighting.view),
     ...lockedOut.map(({ key, keyFile }) => wrongKeyProblem(keyFile, before[key])),
   ];
 }

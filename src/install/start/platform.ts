@@ -2,6 +2,7 @@ import type { NamedFiles } from '../../protocol/api/named-files.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { Holds } from '../../protocol/options/option-spec.ts';
 import type { OptionKey, SchedulerOptions } from '../../protocol/options/options.ts';
+import type { AdoptionNote } from '../setup/adoption-note.ts';
 import type { Setup } from '../setup/setup.ts';
 
 /** What runs the scheduler: systemd, Marathon or DC/OS. No method changes anything. Only a {@link Step} does. */
@@ -24,6 +25,8 @@ export interface Wanted extends Setup {
   readonly digests: Readonly<Record<string, { readonly name: string; readonly digest: string }>>;
   /** The text of each file that this start adds to the directory, by name. They do not exist before its steps run. */
   readonly newFiles: Settings;
+  /** Present if `init --adopt` has written the directory. */
+  readonly adoption?: AdoptionNote | undefined;
 }
 
 /** It is safe to repeat, and after any step, a new inspection finds the ones that remain. */

@@ -8,6 +8,7 @@ import type { PlatformName } from '../setup/platform-name.ts';
 import { type Setup, SetupError } from '../setup/setup.ts';
 import { printPlan, unlessRefused } from './carry-out.ts';
 import { checkDirectory, checkNewCa } from './check-directory.ts';
+import { remainingRisks } from './closing.ts';
 import { type ClusterDirectory, readCluster, siteSteps } from './cluster-directory.ts';
 import { openDcos } from './dcos.ts';
 import { openMarathon } from './marathon.ts';
@@ -20,7 +21,7 @@ import { say } from './programs.ts';
 import { inspectProxy, type ProxyRequest, startProxy } from './start-proxy.ts';
 import { type SchedulerPlan, type SchedulerRequest, startScheduler } from './start-scheduler.ts';
 import { openSystemd } from './systemd.ts';
-import { ensureBackup, showStatus } from './verify.ts';
+import { awaitSwitch, ensureBackup, showStatus } from './verify.ts';
 import { createWaiter, type Waiter } from './waiting.ts';
 
 /* `start` observes, plans, applies and verifies: first for the scheduler, and then for the proxy (rule H9). */
@@ -85,6 +86,7 @@ export async function startCluster(context: Context): Promise<void> {
   if (size !== null && size !== view.size)
     say(`warning: the cluster’s size is ${view.size}, but ${OPTIONS_FILE} has ${size}.`);
   await showStatus(platform, waiter);
+  for (const risk of remainingRisks(planned.seen.wanted)) say(`warning: ${risk}`);
   for (const line of nextSteps(view, platform, cluster.platformName)) say(line);
 }
 
@@ -120,7 +122,8 @@ function printClusterPlan({ seen: { service }, plan, edits, proxyPreview }: Clus
 async function applyClusterPlan(context: Context, planned: ClusterPlan): Promise<Answer> {
   const { platform, request, waiter } = context;
   const { wanted, service } = planned.seen;
-  const answer = await startScheduler(platform, planned, request, waiter);
+  const started = await startScheduler(platform, planned, request, waiter);
+  const answer = await awaitSwitch(platform, started, waiter);
 
   try {
     await ensureBackup(platform, service.absentLocations.includes(wanted.options.archive ?? ''), waiter);

@@ -19,6 +19,7 @@ import { SILENT } from '../check/check-master.ts';
 import { localUrlOf } from '../setup/command-defaults.ts';
 import { movedTo, type Setup } from '../setup/setup.ts';
 import { homeOf, schedulerUnitOf, type Unit } from '../setup/systemd.ts';
+import { takeoverProblems } from './bare-scheduler.ts';
 import { directScheduler } from './direct-scheduler.ts';
 import { installedOptionsOf } from './installed-options.ts';
 import { observeFolder, planFolder } from './locations.ts';
@@ -119,10 +120,12 @@ async function inspect(wanted: Wanted, unit: Unit, waiter: Waiter): Promise<Sche
     installedUnit,
     locations.find(({ uid }) => uid)?.uid ?? undefined,
   );
+  const formerUid = installed === null ? wanted.adoption?.uid : null;
   const ofState = planFolder(await observeFolder(options.stateDir, waiter), {
     ...account,
     expectsData: false,
     mayTakeArchive: false,
+    formerUid,
   });
   const ofLocations = locations.map((folder) => ({
     path: folder.path,
@@ -130,6 +133,7 @@ async function inspect(wanted: Wanted, unit: Unit, waiter: Waiter): Promise<Sche
       ...account,
       expectsData: used.includes(folder.path) && hasState !== false && options.bootstrap !== 'restore',
       mayTakeArchive: options.bootstrap !== 'auto',
+      formerUid: folder.content === 'archive' && options.bootstrap === 'auto' ? formerUid : null,
     }),
   }));
   const pathsTo = (...actions: readonly string[]): readonly string[] =>
@@ -165,6 +169,7 @@ async function inspect(wanted: Wanted, unit: Unit, waiter: Waiter): Promise<Sche
     absentLocations: pathsTo('miss'),
     problems: [
       ...service.problems,
+      ...(installed === null ? await takeoverProblems(wanted, waiter) : []),
       ...(former === null ? [] : await tryChanges(former, wanted, service, waiter)),
     ],
     notes: [

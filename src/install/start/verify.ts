@@ -5,6 +5,7 @@ import { needOf } from '../../protocol/api/command-needs.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
 import { SetupError } from '../setup/setup.ts';
+import { isSwitchGoingOn } from './closing.ts';
 import { livingWriterIn } from './plan.ts';
 import type { Answer, Exit, Platform } from './platform.ts';
 import { run, say } from './programs.ts';
@@ -20,6 +21,7 @@ const FOR_ANSWER = 'for the scheduler’s answer';
 const DEGRADED_MS_MAX = MINUTE_MS;
 const SERVING_MS_MAX = 30 * MINUTE_MS;
 const ARCHIVE_MS_MAX = 2 * MINUTE_MS;
+const SWITCH_MS_MAX = 15 * MINUTE_MS;
 
 export interface Waiting {
   readonly directory: string;
@@ -120,6 +122,27 @@ async function runCommand(scheduler: Scheduler, ...words: readonly string[]): Pr
   // The command shows its own progress, and no line of ours may break into its question.
   say(`+ ${command.typed}`);
   await run(command.run, { inTerminal: true });
+}
+
+/** Waits while the members restart for TLS, so that neither the first backup nor the proxy meets them halfway. */
+export async function awaitSwitch(scheduler: Scheduler, first: Answer, waiter: Waiter): Promise<Answer> {
+  const { clock } = waiter;
+  const report = waiter.createReport();
+  const endMs = clock.monotonicMs() + SWITCH_MS_MAX;
+
+  let answer = first;
+  while (isSwitchGoingOn(answer.view) && clock.monotonicMs() < endMs) {
+    const { disruption } = answer.view;
+    report([
+      'for the switch to TLS. The members restart one at a time',
+      ...when(disruption !== null, `for ${disruption?.slot}: ${disruption?.reason}`),
+    ]);
+    await clock.sleep(POLL_MS);
+
+    const sighting = await waiter.wait(FOR_ANSWER, scheduler.look());
+    if (sighting.state === 'answers') answer = sighting;
+  }
+  return answer;
 }
 
 /**

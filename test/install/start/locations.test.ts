@@ -16,6 +16,8 @@ test.for<[string, string, Partial<Folder & Claim> & { owner?: number | null }]>(
   ['has another user’s archive', 'leave', { content: 'archive' }],
   ['has another user’s archive, for a service of root', 'keep', { content: 'archive', owner: 900, uid: 0 }],
   ['has a lost scheduler’s archive', 'take', { content: 'archive', mayTakeArchive: true }],
+  ['has the adopted scheduler’s archive', 'give', { content: 'archive', formerUid: 0 }],
+  ['has another archive than the adopted user’s', 'leave', { content: 'archive', formerUid: 7 }],
   ['has other files', 'leave', { content: 'other', mayTakeArchive: true }],
 ])('a location that %s: %s', ([, action, { owner = 0, ...given }]) => {
   const folder: Folder = { path: '/mnt/a', content: 'empty', missingMount: null, ...given, uid: owner };

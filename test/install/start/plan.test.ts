@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import type { AdoptionNote } from '../../../src/install/setup/adoption-note.ts';
 import { SetupError } from '../../../src/install/setup/setup.ts';
 import { changesBetween, describeChange, settingsOf } from '../../../src/install/start/changes.ts';
 import { classifyFileChange } from '../../../src/install/start/classify-change.ts';
@@ -80,6 +81,7 @@ interface Case extends Partial<SchedulerService>, Partial<Consent> {
   readonly values?: object;
   readonly sighting?: Sighting;
   readonly acceptsToken?: boolean;
+  readonly adoption?: AdoptionNote;
 }
 
 function observationFor({ values, sighting = answer(), acceptsToken, ...rest }: Case): Observation {
@@ -96,6 +98,7 @@ function observationFor({ values, sighting = answer(), acceptsToken, ...rest }: 
     options: optionsWith(values),
     fingerprint: 'ours',
     digests,
+    adoption: rest.adoption,
   };
   return {
     wanted,
@@ -114,6 +117,39 @@ function accepted(plan: Plan | SetupError): Plan {
   if (plan instanceof SetupError) throw plan;
   return plan;
 }
+
+describe('a bare scheduler', () => {
+  const adoption = { cluster: 'adopted', readableKey: null, uid: null };
+  const bare = { ...installed(null), acceptsToken: false, ...change('zk-auth-file', '') };
+
+  test('is replaced by the directory that has adopted it, and does not return once it may be locked out', () => {
+    const plan = accepted(planFor({ ...bare, adoption, sighting: answer({}, { cluster: 'adopted' }) }));
+    expect(plan.steps.map(({ text }) => text)).toEqual(['prepare', 'restart']);
+    expect(plan.mayRevert).toBe(false);
+  });
+
+  test.for<[string, Case]>([
+    ['accepts none', {}],
+    ['not the adopted one', { adoption, sighting: answer({}, { cluster: 'reinstalled' }) }],
+    ['no scheduler answers', { adoption, sighting: SILENT }],
+  ])('is refused with “%s”, and with the way to adopt it', ([message, given]) => {
+    expect(planFor({ ...bare, ...given })).toMatchObject({
+      message: expect.stringContaining(message),
+      hint: expect.stringContaining('init --adopt'),
+    });
+  });
+
+  test('gets no TLS while its etcd would refuse clients during the switch', () => {
+    const withEtcd = (etcdVersion: string): Case => {
+      const members = sampleView().members.map((member) => ({ ...member, etcdVersion }));
+      const state = { wanted: 'off', isChanging: false, servesPlain: true, servesTls: false } as const;
+      const tls = { ...state, notices: [], authorities: [], members: [], issued: [] };
+      return { values: { tls: 'required' }, sighting: answer({}, { members, tls }) };
+    };
+    expect(() => accepted(planFor(withEtcd('3.5.7')))).toThrow('may refuse clients');
+    expect(planFor(withEtcd('3.5.8'))).not.toBeInstanceOf(SetupError);
+  });
+});
 
 describe('a scheduler', () => {
   test.for<[string, Case]>([
