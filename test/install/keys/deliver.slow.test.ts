@@ -1,5 +1,8 @@
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, type TestContext, test, vi } from 'vitest';
@@ -239,4 +242,23 @@ test('a hand-over that an agent has missed stays due', async (context) => {
   on('a', `umount ${FOLDER}`);
   await tidy();
   expect([readBy('nobody', 'a'), existsSync(at('etcd/hand-over.json'))]).toEqual([[], false]);
+});
+
+test('on DC/OS, a delivery hands the keys over only once Marathon runs the app as their user', async (context) => {
+  const { at, readBy, giveToNobody } = await openAgents(context);
+  let app = {};
+  const marathon = createServer((_, response) => response.end(JSON.stringify({ app })));
+  await once(marathon.listen(0, '127.0.0.1'), 'listening');
+  context.onTestFinished(() => void marathon.close().closeAllConnections());
+  vi.stubEnv('DCOS_URL', `http://127.0.0.1:${(marathon.address() as AddressInfo).port}`);
+  const deliverWhile = async (user: string, version: string): Promise<readonly string[]> => {
+    app = { user, version: '2', tasks: [{ state: 'TASK_RUNNING', host: 'a', ports: [1], version }] };
+    await deliverKeys(at('etcd'), { agents: ['a'] });
+    return readBy('nobody');
+  };
+  giveToNobody();
+
+  expect(await deliverWhile('nobody', '2')).toContain('order-key.pem');
+  expect(await deliverWhile(USER, '1')).toContain('order-key.pem');
+  expect(await deliverWhile(USER, '2')).toEqual([]);
 });
