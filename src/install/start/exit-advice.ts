@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { EXIT } from '../../runtime/exit-code.ts';
 import { ADOPTION_ADVICE } from '../setup/adoption-note.ts';
+import { LACKS_USER } from './app-launches.ts';
 import { WAYS_PAST_BACKUPS } from './old-backups.ts';
 import type { Observation } from './plan.ts';
 import type { Exit } from './platform.ts';
@@ -38,7 +39,8 @@ export function adviceAfter(seen: Observation, exit: Exit, isDown: boolean): rea
 }
 
 /** The agents have the files that the former scheduler has shown. */
-function mayLackFiles({ wanted, sighting }: Observation, { code }: Exit): boolean {
+function mayLackFiles({ wanted, sighting }: Observation, { code, report }: Exit): boolean {
+  if (report.includes(LACKS_USER)) return true;
   if (code !== EXIT.badOptions) return false;
 
   const shown = sighting.state === 'answers' ? (sighting.view.scheduler.files ?? {}) : {};
