@@ -166,7 +166,12 @@ export const SUITES: readonly Suite[] = [
   scenarios('e2e/crash', 'long', { covers: [...LOOP, ...within('reconcile', 'cluster seats')] }),
   scenarios('kubernetes', 'long', {
     tools: ['kubernetes', 'networking', 'auger'],
-    covers: ['undo', 'cli/history', 'runtime/history', 'proxy/gateway'],
+    covers: [
+      'undo',
+      ...within('cli', 'history control-plane'),
+      ...within('runtime', 'history kubernetes'),
+      'proxy/gateway',
+    ],
   }),
   scenarios('proxy/cluster', 'long', { tools: ['strace'], covers: ['proxy', 'cli/proxy', 'runtime/proxy'] }),
   scenarios('operations', 'long', {

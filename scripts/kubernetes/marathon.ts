@@ -38,8 +38,8 @@ export interface MarathonOptions {
   readonly masterUrl: string;
   /** For a master that requires frameworks to authenticate. */
   readonly login?: MesosLogin;
-  /** Returns the file for the last part of a URI, or `null` if the task finds that program on the machine. */
-  readonly programs: (name: string) => string | null;
+  /** Returns the file for a URI and its last part, or `null` if the task finds that program on the machine. */
+  readonly programs: (name: string, uri: string) => string | null;
   /** The directory that make-secrets.sh has written. */
   readonly secrets: string;
   /** The file that `makeImages` has written. */
@@ -208,7 +208,7 @@ function taskInfoOf(
     ...(isolated ? { KUBE_NODE_DIR: host.directory, KUBE_PAUSE_IMAGE: IMAGE } : {}),
   };
   const files = [
-    ...app.fetch.map(({ uri }) => [programs(path.basename(uri)), path.basename(uri)] as const),
+    ...app.fetch.map(({ uri }) => [programs(path.basename(uri), uri), path.basename(uri)] as const),
     ...(app.container.volumes ?? []).map(
       ({ containerPath: file }) =>
         [path.join(secrets, isolated ? 'node' : '', path.basename(file)), file] as const,

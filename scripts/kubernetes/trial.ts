@@ -125,7 +125,10 @@ async function runKubernetes(trial: LocalTrial, settings: TrialSettings, port: S
   const downloads = downloadsFrom(settings.programs);
   const { tls } = await trial.api.view();
   const controlPlane = renderKubernetes(
-    { kubernetes: { 'etcd-tls': needsCertificate(tls) }, mesos: { master: trial.cluster.masterAddress } },
+    {
+      kubernetes: { 'etcd-tls': needsCertificate(tls), 'encryption-key': true },
+      mesos: { master: trial.cluster.masterAddress },
+    },
     downloads,
   );
   const node = renderKubernetesNode(

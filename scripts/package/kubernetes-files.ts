@@ -9,6 +9,8 @@ export const KUBERNETES_REVISION = 0;
 export const KUBECTL_ZIP = `dcos-kubectl-${VERSION}-linux-x86-64.zip`;
 const SCRIPTS = path.resolve(import.meta.dirname, '../../examples/kubernetes');
 export const CONTROL_PLANE_SCRIPT = path.join(SCRIPTS, 'control-plane.sh');
+/** The script needs the image of its release, and an installed app downloads it again at every start. */
+export const CONTROL_PLANE_FOLDER = `kubernetes/${VERSION}`;
 export const NODE_SCRIPT = path.join(SCRIPTS, 'node.sh');
 export const SECRETS_SCRIPT = path.join(SCRIPTS, 'make-secrets.sh');
 
@@ -52,7 +54,7 @@ export function kubernetesFiles(places: Places): Files {
   const { url, image, kubernetes } = places;
   const optional = kubernetes === undefined ? [] : ['kubectl', ...kubernetes.extras.filter(isTunnelServer)];
   const uris = {
-    'control-plane': `${url}/kubernetes/${path.basename(CONTROL_PLANE_SCRIPT)}`,
+    'control-plane': `${url}/${CONTROL_PLANE_FOLDER}/${path.basename(CONTROL_PLANE_SCRIPT)}`,
     ...urisOf(url, [...CONTROL_PLANE_PROGRAMS, ...optional]),
     ...(kubernetes && nodeUrisOf(places)),
   };

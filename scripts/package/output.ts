@@ -4,6 +4,7 @@ import path from 'node:path';
 import { packDcosCli, packKubectlCli } from '../dcos-cli.ts';
 import type { Addresses } from './addresses.ts';
 import {
+  CONTROL_PLANE_FOLDER,
   CONTROL_PLANE_SCRIPT,
   KUBECTL_ZIP,
   KUBERNETES_PROGRAMS,
@@ -23,7 +24,7 @@ export async function writePackage(
   kubernetes: KubernetesInputs | null,
   site: SiteOptions,
 ): Promise<void> {
-  await copyInto(path.join(directory, 'kubernetes'), [CONTROL_PLANE_SCRIPT]);
+  await copyInto(path.join(directory, CONTROL_PLANE_FOLDER), [CONTROL_PLANE_SCRIPT]);
   await copyInto(
     directory,
     ICONS.map((icon) => path.join(ICON_DIRECTORY, `${icon}.png`)),

@@ -8,8 +8,6 @@ import { claimPrefix } from '../runtime/kubernetes/prefix-claim.ts';
 import { createSystemClock } from '../runtime/machine/clock.ts';
 import { printLine } from './common/output.ts';
 
-const CLAIM_MS_MAX = 30_000;
-
 interface ClaimFlags {
   readonly endpoint: string;
   readonly prefix: string;
@@ -41,7 +39,7 @@ async function claim({ endpoint, prefix, secrets, encryptionKeyName, takeOver }:
   const keys = await readClusterKeys(secrets, encryptionKeyName || null);
   const client = createUndoClient([{ url: endpoint }], createSystemClock());
 
-  const claiming = claimPrefix(client, { prefix, keys, takeOver }, AbortSignal.timeout(CLAIM_MS_MAX));
+  const claiming = claimPrefix(client, { prefix, keys, takeOver });
   printLine(JSON.stringify(await claiming.finally(client.close)));
 }
 

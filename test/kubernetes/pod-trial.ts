@@ -150,7 +150,9 @@ export async function startPodTrial(
     hosts: () => hosts,
     launch: (app: KubernetesApp, host) => marathon.launch(app, host),
   });
-  const kubectl = await installKubectl(context, apps, directory, secrets);
+  const dcosKubectl = await installKubectl(context, apps, directory, secrets);
+  const kubectl = async (...args: readonly string[]): Promise<string> =>
+    (await dcosKubectl(...args)).stdout.trim();
   await etcd.settled('etcd');
 
   let api: KubeClient;
@@ -228,7 +230,8 @@ export async function startPodTrial(
   };
 }
 
-async function installKubectl(context: TestContext, apps: Apps, directory: string, secrets: string) {
+/** Returns a function that runs `dcos kubectl`, and rejects if that fails. */
+export async function installKubectl(context: TestContext, apps: Apps, directory: string, secrets: string) {
   const router = await startAdminRouter('etcd', () => 404, undefined, apps.answer);
   context.onTestFinished(router.close);
   await packKubectlCli(join(directory, 'cli.zip'), join(KUBERNETES_DIR, 'kubectl'));
@@ -240,12 +243,13 @@ async function installKubectl(context: TestContext, apps: Apps, directory: strin
     DCOS_KUBECTL_KUBECONFIG: join(secrets, 'admin.yaml'),
     DCOS_KUBECTL_SERVICE_NAME: PLANE_APP,
   };
-  return (...args: readonly string[]): Promise<string> =>
-    run([join(directory, 'cli/bin/dcos-kubectl'), 'kubectl', ...args], env);
+  const program = join(directory, 'cli/bin/dcos-kubectl');
+  return (...args: readonly string[]): Promise<{ readonly stdout: string; readonly stderr: string }> =>
+    promisify(execFile)(program, ['kubectl', ...args], { env, timeout: STEP_MS_MAX });
 }
 
-async function run([program = '', ...args]: readonly string[], env = process.env): Promise<string> {
-  return (await promisify(execFile)(program, args, { env, timeout: STEP_MS_MAX })).stdout.trim();
+async function run([program = '', ...args]: readonly string[]): Promise<string> {
+  return (await promisify(execFile)(program, args, { timeout: STEP_MS_MAX })).stdout.trim();
 }
 
 /** Runs a command in the network of a node's host. */

@@ -197,7 +197,7 @@ function nextVersion(): string {
 
 const absolute = (id: string): string => posix.join('/', id);
 
-async function answers(url: string): Promise<boolean> {
+export async function answers(url: string): Promise<boolean> {
   const transport = createHttpTransport({ isInsecure: true });
   try {
     const { status, body } = await transport.request({

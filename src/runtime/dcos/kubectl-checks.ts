@@ -3,10 +3,16 @@ import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
 import { CodedError, hasCode } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
+import { undeliveredAdviceFor } from '../../protocol/delivered-keys.ts';
 import type { DcosCluster } from '../http/admin-router.ts';
 import { ask } from '../http/marathon.ts';
-import { currentFailureOf, firstNodeIdOf, shownAppSchema } from '../kubernetes/first-node-app.ts';
-import { explainMissingNode } from '../kubernetes/node-notice.ts';
+import {
+  currentFailureOf,
+  firstNodeIdOf,
+  type ShownApp,
+  shownAppSchema,
+} from '../kubernetes/first-node-app.ts';
+import { explainMissingNode, logCommandOf } from '../kubernetes/node-notice.ts';
 import { findControlPlane } from './control-plane.ts';
 
 /* What `dcos kubectl` does before the user's command, so that it can follow the install at once. */
@@ -51,8 +57,12 @@ export async function prepareKubectl(call: KubectlCall): Promise<string> {
     const url = await finding.catch((error: unknown) => (hasCode(error, 'no-task') ? null : finding));
     const state = url === null ? 'unknown' : await stateAt(url, call);
 
-    if (clock.monotonicMs() >= deadlineMs || !(await isStarting(state, call))) {
+    const isServing = state === 'with-node' || state === 'without-node';
+    const shown = isServing ? null : await readControlPlane(call);
+
+    if (shown === null || clock.monotonicMs() >= deadlineMs || !isStarting(shown, state, clock)) {
       for (const notice of notices) warn(notice);
+      if (shown !== null && (url === null || notices.length > 0)) warnOfFailure(shown, call);
       if (state === 'starting' || state === 'without-node') await warnOfMissingNode(call);
       return await finding;
     }
@@ -81,15 +91,25 @@ async function stateAt(url: string, { kubectl }: KubectlCall): Promise<State> {
   return stderr.includes('(NotFound)') ? 'starting' : 'without-node';
 }
 
-async function isStarting(state: State, { cluster, app, clock }: KubectlCall): Promise<boolean> {
-  if (state === 'with-node' || state === 'without-node') return false;
+async function readControlPlane({ cluster, app }: KubectlCall): Promise<ShownApp | null> {
+  return await ask(cluster, app, '', shownAppSchema).then((answer) => answer.app, ignoreExpected);
+}
 
-  const shown = await ask(cluster, app, '', shownAppSchema).then((answer) => answer.app, ignoreExpected);
-  if (shown === null || shown.instances === 0 || currentFailureOf(shown)) return false;
+function isStarting(shown: ShownApp, state: State, clock: Clock): boolean {
+  if (shown.instances === 0 || currentFailureOf(shown)) return false;
 
   const ageMs = clock.wallMs() - Date.parse(shown.versionInfo?.lastConfigChangeAt ?? '');
   const hasAnswered = shown.tasks.some((task) => task.healthCheckResults.some((result) => result?.alive));
   return Math.abs(ageMs) < START_MS_MAX && (state === 'starting' || !hasAnswered);
+}
+
+function warnOfFailure(shown: ShownApp, { warn }: KubectlCall): void {
+  const failure = currentFailureOf(shown);
+  if (!failure) return;
+
+  const { host, message, taskId } = failure;
+  const advice = [...undeliveredAdviceFor(message), `For its log, run: ${logCommandOf(taskId)}`];
+  warn([`The control plane’s last task has ended on ${host}: ${message}`, ...advice].join('\n'));
 }
 
 async function warnOfMissingNode({ cluster, app, warn }: KubectlCall): Promise<void> {

@@ -44,6 +44,9 @@ export class NodeKeeper {
       await this.step();
       await this.#options.clock.sleep(PAUSE_MS, signal);
     }
+
+    // Marathon may send its kill a moment before it stops showing the app.
+    await this.#options.clock.sleep(PAUSE_MS);
     await this.step();
   }
 

@@ -13,7 +13,7 @@ import {
 const HOSTS_SHOWN_MAX = 5;
 const NO_NODE = 'Kubernetes has no ready node, so pods stay Pending.';
 
-const logCommand = (taskId: string): string => `dcos task log --completed ${quote(taskId)} stderr`;
+export const logCommandOf = (taskId: string): string => `dcos task log --completed ${quote(taskId)} stderr`;
 
 /**
  * Tells the operator why no node is ready.
@@ -56,6 +56,6 @@ function failuresOf(node: ShownApp): readonly string[] {
     const hosts = group.map(({ host }) => host).slice(-HOSTS_SHOWN_MAX);
     const subject = hosts.length === 1 ? `The agent ${hosts[0]}` : `Each of the agents ${hosts.join(', ')}`;
     const what = cause ?? `has ended the node: ${last?.message}`;
-    return `${subject} ${what}. For details, run: ${logCommand(group.at(-1)?.taskId ?? '')}`;
+    return `${subject} ${what}. For details, run: ${logCommandOf(group.at(-1)?.taskId ?? '')}`;
   });
 }

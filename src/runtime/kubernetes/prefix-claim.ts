@@ -17,12 +17,13 @@ import { ControlPlaneError } from './control-plane-error.ts';
 const CLAIM_NAME = 'etcd-mesos-claim';
 /** Every Kubernetes that has ever started has this object. */
 const FIRST_OBJECT = 'namespaces/kube-system';
-/** These have the CA of a Kubernetes that made no claim. The second gathers the CAs of all that have run there. */
+/** These have the CA of a Kubernetes that made no claim. */
 const CA_OBJECTS = [
   'configmaps/kube-system/kube-root-ca.crt',
   'configmaps/kube-system/extension-apiserver-authentication',
 ];
 const ATTEMPTS_MAX = 5;
+const CLAIM_MS_MAX = 30_000;
 
 const claimSchema = z.looseObject({
   ca: z.string(),
@@ -44,8 +45,8 @@ export interface ClaimRequest {
 export async function claimPrefix(
   client: Pick<UndoClient, 'get' | 'writeIf'>,
   request: ClaimRequest,
-  signal: AbortSignal,
 ): Promise<Claim> {
+  const signal = AbortSignal.timeout(CLAIM_MS_MAX);
   const keyOf = (name: string): Buffer => Buffer.from(posix.join('/', request.prefix, name));
 
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
@@ -102,8 +103,7 @@ function checkClaim(claim: Claim, request: ClaimRequest): void {
 
 /** Without this, a stranger could claim the prefix of a Kubernetes that has not restarted yet, and lock it out. */
 function checkCertificates(objects: readonly (KeyValueFields | undefined)[], request: ClaimRequest): void {
-  const lists = objects.map((object) => (object === undefined ? [] : certifiedKeysIn(object.value)));
-  const owners = lists.find((list) => list.length > 0) ?? [];
+  const owners = objects.flatMap((object) => (object === undefined ? [] : certifiedKeysIn(object.value)));
 
   if (owners[0] !== undefined && !owners.includes(request.keys.ca)) refuseUnlessTakenOver(owners[0], request);
 }

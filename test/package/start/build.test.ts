@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { expect, type TestContext, test } from 'vitest';
 import { KUBECTL_ZIP, KUBERNETES_PROGRAMS } from '../../../scripts/package/kubernetes-files.ts';
 import { CLI_ZIP } from '../../../scripts/package/universe-files.ts';
+import { VERSION } from '../../../src/base/build.ts';
 import { temporaryDirectory } from '../../proxy/proxy-process.ts';
 
 const run = promisify(execFile);
@@ -34,7 +35,7 @@ test('the build is reproducible and contains every download of resource.json', a
       .update(await read(CLI_ZIP))
       .digest('hex'),
   );
-  expect(String(await read('kubernetes/control-plane.sh'))).toContain('kube-apiserver');
+  expect(String(await read(`kubernetes/${VERSION}/control-plane.sh`))).toContain('kube-apiserver');
   const template = await read('repo/packages/E/etcd/3/marathon.json.mustache');
   expect(JSON.parse(String(await read('repo.json')))).toMatchObject({
     packages: [

@@ -27,6 +27,11 @@ const running = (host: string, port: number): object => ({
   host,
   ports: [port, 1],
 });
+const FAILING = {
+  ...{ instances: 1, cpus: 1, mem: 1, tasks: [], version: '1' },
+  versionInfo: { lastConfigChangeAt: new Date().toISOString() },
+  lastTaskFailure: { taskId: 'kube.2', host: '10.0.0.8', message: "No such user 'kube'", version: '1' },
+};
 const isSkipped = process.arch !== 'x64' || lacks('openssl', 'unzip');
 
 let home: string;
@@ -39,6 +44,7 @@ const apps = new Map<string, readonly object[]>([
     'kubernetes',
     [{ state: 'TASK_UNREACHABLE', host: '10.0.0.6', ports: [31000] }, running('127.0.0.1', PORT)],
   ],
+  ['failing', []],
   ['closed', [running('127.0.0.1', CLOSED_PORT)]],
   ['starting', [{ state: 'TASK_STAGING', host: '10.0.0.7', ports: [31000] }]],
 ]);
@@ -97,6 +103,7 @@ describe.skipIf(isSkipped)('dcos kubectl', () => {
     await mkdir(path.dirname(kubeconfig()), { recursive: true });
     await writeFile(kubeconfig(), '');
     marathon = createHttpServer(({ url = '' }, response) => {
+      if (url === '/v2/apps/failing') return void response.end(JSON.stringify({ app: FAILING }));
       const tasks = apps.get(/^\/v2\/apps\/(.*)\/tasks$/.exec(url)?.[1] ?? '');
       response.writeHead(tasks === undefined ? 404 : 200).end(JSON.stringify({ tasks }));
     });
@@ -198,6 +205,7 @@ describe.skipIf(isSkipped)('dcos kubectl', () => {
   test.for([
     [{ DCOS_KUBECTL_SERVICE_NAME: 'other' }, 'Marathon has no app named other'],
     [{ DCOS_KUBECTL_SERVICE_NAME: 'starting' }, 'Marathon has no running task of starting'],
+    [{ DCOS_KUBECTL_SERVICE_NAME: 'failing' }, 'etcd-mesos deliver'],
     [{ DCOS_KUBECTL_KUBECONFIG: '/none' }, 'there is no kubeconfig at /none'],
     [{ DCOS_ACS_TOKEN: 'expired' }, 'dcos auth login'],
     [{ DCOS_TLS_CA_PATH: '' }, 'core.ssl_verify'],

@@ -53,7 +53,7 @@ async function startSite(context: TestContext, hosts: string[], exitCodes = new 
     marathonUrl: `http://127.0.0.1:${await serveMarathon(context, apps)}`,
     appId: PLANE,
     transport,
-    clock: { ...clock, monotonicMs: () => nowMs },
+    clock: { ...clock, monotonicMs: () => nowMs, sleep: () => Promise.resolve() },
     say: (line) => said.push(line),
   });
   const shown = () => shownAppSchema.safeParse(apps.answer(`/v2/apps${NODE}`)).data?.app ?? null;

@@ -43,7 +43,7 @@ function createEtcd(initial: Readonly<Record<string, string>> = {}) {
   return {
     revision: () => revision,
     claim: (keys: ClaimRequest['keys'], more: Partial<ClaimRequest> = {}) =>
-      claimPrefix(client, { prefix: '/registry', keys, takeOver: '', ...more }, new AbortController().signal),
+      claimPrefix(client, { prefix: '/registry', keys, takeOver: '', ...more }),
   };
 }
 
