@@ -1,3 +1,5 @@
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { skipWithout } from '../needs.ts';
 import { until } from '../wait.ts';
@@ -75,6 +77,37 @@ test('a cluster scales from one to three members and back', async () => {
   expectUnchanged(initial, grown.cluster, ['etcd-0']);
   const shrunk = await scaleTo(1);
   expectUnchanged(initial, shrunk.cluster, ['etcd-0']);
+  await trial.expectNoLostWrites();
+});
+
+test('the members that live stay, and keep their names through a lost record and a scale-up', async () => {
+  trial = await startTrial('scaling-gap', { agents: 4 });
+  const { initial } = trial;
+  await trial.command('plan', 'pause', 'recovery');
+  await trial.mesos.drainAgent(trial.agentOf(seatOf(initial, 'etcd-0')), { markGone: true });
+  await until('etcd-0 to be lost', PHASE_MS_MAX, () =>
+    trial.record().seats.some(({ lost }) => lost !== null),
+  );
+
+  await trial.command('scale', '1');
+  const shrunk = await trial.settled('one member', ({ size, scaling }) => size === 1 && scaling === null);
+  expect([...shrunk.voters.keys()]).toEqual(['etcd-1']);
+  expect((await trial.command('pod', 'list')).trim()).toBe('etcd-1');
+  expect(await trial.command('endpoints', 'etcd-servers')).toContain(clientOf(initial, 'etcd-1'));
+  expect(await trial.command('plan', 'show', 'deploy')).not.toContain('etcd-0');
+  const { nameTask } = seatOf(shrunk, 'etcd-1');
+  expect(nameTask?.task).toMatch(/^etcd-1-client__/);
+
+  await trial.scheduler().kill();
+  await rm(join(trial.directory, 'state', 'record'));
+  trial.start('--cluster-size', '1');
+  const adopted = await trial.settled('the adopted member');
+  expectUnchanged(initial, adopted, ['etcd-1']);
+  expect(adopted.record.slots).toEqual(['etcd-1']);
+
+  await trial.command('scale', '3');
+  const grown = await trial.settled('three members', ({ size, scaling }) => size === 3 && scaling === null);
+  expect([...grown.voters.keys()].sort()).toEqual(['etcd-0', 'etcd-1', 'etcd-2']);
   await trial.expectNoLostWrites();
 });
 
