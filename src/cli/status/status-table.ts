@@ -16,6 +16,7 @@ import {
   warningLines,
   workSections,
 } from '../../assessment/cluster-status.ts';
+import { nextStepOf } from '../../assessment/outage-status.ts';
 import { type NextStep, statusLine, withoutTones } from '../../assessment/phrase.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import type { ActivityLine, PublishedView } from '../../protocol/api/view.ts';
@@ -99,12 +100,14 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
 /** The short form has only the steps that cannot wait: those of grave problems, and of what keeps the cluster from serving. */
 function nextSteps(view: PublishedView, isLong: boolean): readonly NextStep[] {
   const { isServing } = assess(view);
-  return openProblems(view)
+  const { outlook } = view.recovery;
+  const steps = openProblems(view)
     .filter(
       ({ level, list }) =>
         isLong || level === 'grave' || (!isServing && level === 'warning' && list === 'blocked'),
     )
     .map(({ next }) => next);
+  return outlook === null ? steps : [nextStepOf(view, outlook), ...steps];
 }
 
 const linesOf = (lines: readonly string[]): string => `${lines.join('\n')}\n`;
