@@ -16,7 +16,14 @@ export type Pinned = Seat['pinned'];
 /** An operation that needs a Mesos offer. The scheduler updates the cluster record before accepting the offer. */
 export type Want =
   /** A new seat for a slot. */
-  | { readonly kind: 'seat'; readonly slot: string; readonly run: Pinned; readonly reason: string }
+  | {
+      readonly kind: 'seat';
+      readonly slot: string;
+      readonly run: Pinned;
+      /** Default: the configured resources. */
+      readonly resources?: Seat['resources'];
+      readonly reason: string;
+    }
   /** A new task on an existing seat. Requires an offer with the seat's reservation and volume. */
   | {
       readonly kind: 'relaunch';

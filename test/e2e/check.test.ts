@@ -324,7 +324,7 @@ describe.skipIf(lacks('etcd', 'setpriv'))('beside a running cluster', () => {
   beforeAll(async () => {
     const backups = { archive: at('backups'), 'archive-key-file': fileWith('key', 'a'.repeat(64)) };
     // No agent has room for a second member of this size.
-    own = { ...backups, 'state-dir': stateOf(trial.directory), mem: '600' };
+    own = { ...backups, 'state-dir': stateOf(trial.directory), mem: '600', port: new URL(trial.apiUrl).port };
     trial.start(
       '--secret-file',
       at('secret'),
@@ -363,6 +363,28 @@ describe.skipIf(lacks('etcd', 'setpriv'))('beside a running cluster', () => {
     const seated = trial.record().seats.map((seat) => trial.agentOf(seat));
     await trial.mesos.deactivateAgent([0, 1, 2, 3].find((index) => !seated.includes(index)) ?? -1);
     expect(about('agents', await check(own))).toContain('warning: no spare');
+  });
+
+  test('without a spare, a disk that fits only in place of the old one is an update that can never begin', async () => {
+    for (const state of [own['state-dir'] ?? '', at('empty/state')]) {
+      const found = await check({ ...own, 'state-dir': state, disk: '4000' });
+      expect(about('agents', found)).toMatch(/failed: the update must move etcd-.* can never begin/);
+    }
+  });
+
+  test('a larger quota with such a disk says how far it gets', async () => {
+    const found = await check({ ...own, disk: '4000', 'quota-backend-bytes': '1GiB' });
+    expect(failedTopics(found)).toEqual([]);
+    expect(about('agents', found)).toMatch(
+      /warning: the update must move .* a quota of 256MiB where they are/,
+    );
+  });
+
+  test('a smaller quota is compared with the data, and is unknown without a scheduler', async () => {
+    expect(about('options', await check(own))).toMatch(/passed: the database of .* fits a quota of 64MiB/);
+
+    await trial.scheduler().stop();
+    expect(about('options', await check(own))).toContain('unknown: whether the data fits');
   });
 });
 

@@ -1,6 +1,8 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { EtcdError } from '../../src/etcd/port.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
+import { runCli } from '../cli/run-cli.ts';
+import { stateOf } from '../e2e/scheduler-process.ts';
 import { endpointAt } from '../member-access.ts';
 import { skipWithout } from '../needs.ts';
 import { createKvClient } from '../real-etcd/kv-client.ts';
@@ -142,6 +144,41 @@ test('a quota filled with live data is reported, and writes are rejected until a
   );
   expect(report.outMax).toBeLessThanOrEqual(1);
   expect(await largestFile()).toBeLessThan(QUOTA_BYTES / 2);
+  await trial.expectNoLostWrites();
+});
+
+test('a larger quota ends NOSPACE although no agent has room for its disk, and cannot be taken back', async () => {
+  const restartWith = async (...args: readonly string[]): Promise<void> => {
+    await trial.scheduler().stop();
+    trial.start(...args);
+  };
+  const refusal = async (): Promise<string | undefined> =>
+    (await trial.scheduler().view())?.blocked.find(({ code }) => code === 'update-refused')?.message;
+  const quotas = (): number[] => trial.record().seats.map(({ pinned }) => pinned.etcd.quotaBytes);
+  for (let count = 0; count < WRITES; count += 1) {
+    if ((await write(`bulk/${count}`, needsOperator)) === null) break;
+  }
+
+  await restartWith('--quota-backend-bytes=512MiB', '--disk', '100000');
+  await write('after the update', () => Promise.resolve(false));
+  // A volume of 1024 MiB holds the log and two such databases.
+  expect(quotas()).toEqual(Array(3).fill(256 * 1024 ** 2));
+
+  await restartWith('--disk', '560');
+  expect(await until('the refusal', PHASE_MS_MAX, refusal)).toContain('a quota of 16MiB is too small');
+  expect((await trial.cli('update', 'start')).stderr).toContain('too small');
+  expect(await write('after the refusal', () => Promise.resolve(false))).toBe(0);
+
+  const place = ['--master', trial.mesos.masterAddress, '--port', new URL(trial.apiUrl).port];
+  const { stdout } = await runCli([
+    'check',
+    '--json',
+    ...place,
+    '--state-dir',
+    stateOf(trial.directory),
+    '--disk=560',
+  ]);
+  expect(stdout).toContain('a quota of 16MiB is too small');
   await trial.expectNoLostWrites();
 });
 

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { tarballId, writePin } from '../../src/protocol/artifact-pin.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
+import { decide } from '../../src/reconcile/decide.ts';
 import type { Spec } from '../../src/reconcile/observation.ts';
 import { optionsOn } from '../../src/reconcile/updates/quotas.ts';
 import { SmallWorld } from './small-world.ts';
@@ -275,4 +276,35 @@ it('a scale-up that waits for room holds up no update', () => {
 
   expect(world.record.size).toBe(5);
   expect(quotasMb(world)).toEqual([48, 48, 48]);
+});
+
+describe('the replacement of a lost member', () => {
+  const wantedDiskMb = (world: SmallWorld, refused: readonly string[]): unknown => {
+    const seen = world.observe(100);
+    const mesos = { ...seen.mesos, refused: new Set(refused) };
+    const { wants } = decide(world.spec, world.record, { ...seen, mesos });
+    return wants.flatMap((want) => (want.kind === 'seat' ? [[want.slot, want.resources?.diskMb]] : []));
+  };
+
+  it('does not get a smaller disk that the data does not fit', () => {
+    const world = worldWith(20);
+    restartWith(world, sizesFor(world, 16));
+    world.loseAgent('etcd-2');
+    pass(world, 1);
+
+    expect(wantedDiskMb(world, [])).toEqual([['etcd-2', 704]]);
+  });
+
+  it.each(SLOTS)('%s does without a larger disk for which no agent has room', (slot) => {
+    const world = worldWith(20);
+    restartWith(world, { resources: sizesFor(world, 256).resources });
+    pass(world, 15);
+    const seat = world.record.seats.find((one) => one.slot === slot) as Seat;
+    world.agentsGone.add(seat.agentId);
+    Object.assign(world.members.get(seat.id) ?? {}, { up: false });
+    pass(world, 1);
+
+    expect(wantedDiskMb(world, [])).toEqual([[slot, 1280]]);
+    expect(wantedDiskMb(world, [slot])).toEqual([[slot, 704]]);
+  });
 });

@@ -154,7 +154,7 @@ export const OPERATION_PROBLEMS = {
   'update-refused': row('warning', 'service', 'Blocked', {
     meaning: 'The members cannot take this [update](update.md).',
     guidance:
-      'Choose [a version of etcd that the members can change to](update.md#upgrade-etcd), or take the step that the message names.',
+      'Choose [a version of etcd that the members can change to](update.md#upgrade-etcd) and [a quota that the data fits](space.md#change-the-quota), or take the step that the message names.',
     next: UPDATE,
   }),
   'update-waits': row('warning', 'service', 'Blocked', {

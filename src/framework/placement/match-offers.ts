@@ -140,7 +140,9 @@ function tryWant(matching: Matching, want: Want): boolean {
 function placeMember(matching: Matching, want: Want & { kind: 'seat' }): boolean {
   const { input, record } = matching;
   const { portHistory } = input;
-  const { placement, judged } = choosePlacement(placementInputOf(matching, want.slot));
+  const { resources = input.config.spec.resources } = want;
+  const need = { ...needOf(input.config), resources };
+  const { placement, judged } = choosePlacement({ ...placementInputOf(matching, want.slot), need });
   matching.judged.push(...judged);
   matching.lacksRoom ||= placement === null;
   if (placement === null) return false;
@@ -185,7 +187,7 @@ function placementInputOf({ input, record, offers }: Matching, slot: string): Pl
 }
 
 function placedSeat(
-  { slot, run }: Want & { kind: 'seat' },
+  { slot, run, resources }: Want & { kind: 'seat' },
   { offer, ports }: Placement,
   { config, freshId, launchFailures }: MatchInput,
 ): PlacedSeat {
@@ -207,7 +209,7 @@ function placedSeat(
     storage: kind,
     wal: wal === null ? null : { volumeId: walVolumeId(id), diskMb: wal.diskMb },
     nameShare: kind === 'persistent' ? NAME_SHARE : null,
-    resources: config.spec.resources,
+    resources: resources ?? config.spec.resources,
     task: taskIdOf(slot, freshId),
     pinned: pinnedAfterFailure(config.spec, run, launchFailures.get(agent.id)?.seat),
   };

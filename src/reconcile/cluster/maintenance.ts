@@ -3,6 +3,7 @@ import { isBeingRemoved, type Membership, memberOf } from '../members/membership
 import { type DraftSeat, isSurplus, type Pass, seatsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import type { Objection } from '../quorum.ts';
+import { delayNextStep } from '../updates/update-steps.ts';
 import { changeInProgress } from './disruption.ts';
 
 /**
@@ -23,6 +24,7 @@ export function moveFromMaintenance(pass: Pass, membership: Membership | null): 
   const when = startMs <= pass.seen.wallMs ? 'since' : 'from';
   const message = `${seat.hostname} is under maintenance ${when} ${new Date(startMs).toISOString()}`;
   abandonSeat(seat, { cause: 'maintenance', message });
+  delayNextStep(pass);
 }
 
 /** Whether to cancel a move. The reasons are cancelled maintenance, a more urgent repair, or a task that has exited. */

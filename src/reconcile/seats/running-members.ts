@@ -27,6 +27,7 @@ import {
 import { isPaused, isReplacementPaused } from '../paused-plans.ts';
 import { followDisk } from '../recovery/new-addresses.ts';
 import { curedRunOf } from '../updates/cures.ts';
+import { resourcesForSlot } from '../updates/seat-resources.ts';
 import {
   type Launchable,
   launchable,
@@ -112,7 +113,8 @@ function requestSeat(pass: Pass, slot: string): void {
     block(pass, 'artifact-missing', slot, next.objection);
     return;
   }
-  pass.wants.push({ kind: 'seat', slot, run: next.run, reason: withSubstitute(reason, next) });
+  const resources = resourcesForSlot(pass, slot);
+  pass.wants.push({ kind: 'seat', slot, run: next.run, resources, reason: withSubstitute(reason, next) });
   block(pass, 'waits-for-offers', slot, `waiting for a suitable offer: ${reason}`);
 }
 

@@ -45,6 +45,7 @@ import {
   lacksWhatFits,
   moveForUpdate,
   newStep,
+  nextToLeave,
   stopAtAlarm,
 } from './update-steps.ts';
 import {
@@ -165,12 +166,16 @@ export function withdrawStep(pass: Pass, { step }: Draft<Rollout>): void {
 
 // ---- updating one member ----
 
-/** Takes back a move that waits for room, if a member has come to need a restart, or the data has outgrown the quota. */
+/** Takes back a move that waits for room, if something else has to come first, or the data has outgrown the quota. */
 function postponeMove(pass: Pass, rollout: Draft<Rollout>): void {
-  if (rollout.step === null || activeStepOf(pass.record) !== null) return;
+  const seat = seatById(pass, rollout.step?.seat ?? '');
+  if (seat === undefined || activeStepOf(pass.record) !== null) return;
 
-  const hasRestarts = seatsLeft(pass, rollout).some((seat) => gainsByRestart(seat, rollout));
-  if (!hasRestarts && objectionToNewQuota(pass, rollout.target) === null) return;
+  const hasRestarts = seatsLeft(pass, rollout).some((one) => gainsByRestart(one, rollout));
+  // Only a seat that is in use is found to be lost, and is then replaced with the resources that it had.
+  const isDown = freshStatus(pass, seat) === null;
+  const mustWait = hasRestarts || isDown || nextToLeave(pass) !== undefined;
+  if (!mustWait && objectionToNewQuota(pass, rollout.target) === null) return;
 
   withdrawStep(pass, rollout);
   rollout.step = null;
@@ -309,7 +314,11 @@ function beginStep(pass: Pass, membership: Membership | null, rollout: Draft<Rol
 }
 
 function obstacleToMove(pass: Pass, membership: Membership | null): Objection {
-  return authenticationObstacle(pass) ?? (membership && objectionToMove(pass, membership));
+  const obstacle = authenticationObstacle(pass) ?? (membership && objectionToMove(pass, membership));
+  const leaving = nextToLeave(pass);
+  return (
+    obstacle ?? (leaving === undefined ? null : `${leaving.slot} has to leave ${leaving.hostname} first`)
+  );
 }
 
 /** Updates a crash-looping member immediately. The update replaces any other disruption planned for the member. */

@@ -43,6 +43,18 @@ export function isMovedByUpdate({ lost }: Seat): boolean {
   return lost?.cause === 'moved' && lost.message.startsWith(MOVE_REASON);
 }
 
+/** Finds a member that has failed or has maintenance ahead. It needs an agent more urgently than an update does. */
+export function nextToLeave({ record, seen }: Pass): Seat | undefined {
+  const mustLeave = (seat: Seat): boolean =>
+    seen.mesos.maintenance.has(seat.agentId) || (seat.lost !== null && !isMovedByUpdate(seat));
+  return record.seats.find((seat) => record.epoch.voters?.includes(seat.id) === true && mustLeave(seat));
+}
+
+/** A move that has just begun gets a few seconds to find room, before it counts as waiting for that. */
+export function delayNextStep({ record: { rollout } }: Pass): void {
+  if (rollout !== null) rollout.steadyMs = 0;
+}
+
 /** Returns the rollout's step, unless it is a move that waits for room. Such a step disturbs nothing. */
 export function activeStepOf(record: ClusterRecord): Rollout['step'] {
   const step = record.rollout?.step ?? null;
