@@ -25,14 +25,7 @@ export const SPACE_FAULTS: readonly Fault[] = [
   {
     name: 'filled with live data',
     inject: async ({ world, random, say, undoAfter }) => {
-      say('a client writes large values until the database is full');
-      const keys: string[] = [];
-      const keyOf = (count: number): string => {
-        const key = `bulk-${count}`;
-        keys.push(key);
-        return key;
-      };
-      await during(world, fill(world, keyOf));
+      const keys = await fillWithLiveData({ world, say }, WRITES_MAX);
       await undoAfter(random.between(0, 60_000), () => {
         say('an operator deletes the large values and defragments, as status advises');
         void clear(world, keys);
@@ -52,6 +45,22 @@ export const SPACE_FAULTS: readonly Fault[] = [
     },
   },
 ];
+
+/** Writes this many keys of 1 MiB, or fewer if the database is full before. Returns the keys. */
+export async function fillWithLiveData(
+  { world, say }: Pick<Injection, 'world' | 'say'>,
+  count: number,
+): Promise<readonly string[]> {
+  say(`a client writes up to ${count} large values`);
+  const keys: string[] = [];
+  const keyOf = (at: number): string => {
+    const key = `bulk-${at}`;
+    keys.push(key);
+    return key;
+  };
+  await during(world, fill(world, keyOf, count));
+  return keys;
+}
 
 export async function fillWithHistory({ world, say }: Pick<Injection, 'world' | 'say'>): Promise<void> {
   say('a client overwrites one large value many times');
@@ -87,9 +96,9 @@ async function during(world: World, work: Promise<void>): Promise<void> {
 }
 
 /** Writes until a member has no space left and raises its alarm. Gives up after five failures. */
-async function fill(world: World, keyOf: (count: number) => string): Promise<void> {
+async function fill(world: World, keyOf: (count: number) => string, writes = WRITES_MAX): Promise<void> {
   let failures = 0;
-  for (let count = 0; count < WRITES_MAX && failures < 5; ) {
+  for (let count = 0; count < writes && failures < 5; ) {
     const code = await attempt(world, async (client) => await client.put(keyOf(count), VALUE, never()));
     if (code === 'no-space') return;
     if (code === 'done') count += 1;

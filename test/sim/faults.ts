@@ -7,6 +7,7 @@ import { MOVE_FAULTS } from './faults-of-moves.ts';
 import { NETWORK_FAULTS } from './faults-of-network.ts';
 import { MESOS_FAULTS, OPERATOR_FAULTS, TEAR_DOWN } from './faults-of-operators.ts';
 import { POD_COMMANDS } from './faults-of-pods.ts';
+import { QUOTA_FAULTS } from './faults-of-quotas.ts';
 import { ROLLOUT_FAULTS } from './faults-of-rollouts.ts';
 import { SCALING_FAULTS } from './faults-of-scaling.ts';
 import { RECORD_FAULTS, SCHEDULER_FAULTS, ZOOKEEPER_FAULTS } from './faults-of-schedulers.ts';
@@ -33,6 +34,7 @@ export const FAULTS: readonly Fault[] = [
   ...CLOCK_FAULTS,
   ...SPACE_FAULTS,
   ...ROLLOUT_FAULTS,
+  ...QUOTA_FAULTS,
   ...ARCHIVE_FAULTS,
 ];
 

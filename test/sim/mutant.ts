@@ -149,6 +149,10 @@ export interface Modules {
   };
   'src/reconcile/space/refused-members.ts': { isWanted(): boolean; stopEtcd(): void };
   'src/reconcile/members/suspects.ts': { sourcesOf(): null };
+  'src/protocol/options/disk-and-memory.ts': typeof import('../../src/protocol/options/disk-and-memory.ts');
+  'src/reconcile/cluster/waiting-moves.ts': typeof import('../../src/reconcile/cluster/waiting-moves.ts');
+  'src/reconcile/updates/quotas.ts': typeof import('../../src/reconcile/updates/quotas.ts');
+  'src/reconcile/updates/update-steps.ts': typeof import('../../src/reconcile/updates/update-steps.ts');
   'src/reconcile/updates/cures.ts': { holdersOf(): readonly DraftSeat[] };
   'src/framework/members/comparison-round.ts': typeof import('../../src/framework/members/comparison-round.ts');
   'src/reconcile/space/space.ts': {

@@ -5,6 +5,7 @@ import { ARCHIVE_MUTANTS } from './mutants-of-archives.ts';
 import { EVIDENCE_MUTANTS } from './mutants-of-evidence.ts';
 import { MOVE_MUTANTS } from './mutants-of-moves.ts';
 import { PLACE_MUTANTS } from './mutants-of-places.ts';
+import { QUOTA_MUTANTS } from './mutants-of-quotas.ts';
 import { SCHEDULER_MUTANTS } from './mutants-of-schedulers.ts';
 import { SPARE_MUTANTS } from './mutants-of-spares.ts';
 import { TLS_MUTANTS } from './mutants-of-tls.ts';
@@ -368,6 +369,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...ARCHIVE_MUTANTS,
   ...PLACE_MUTANTS,
   ...EVIDENCE_MUTANTS,
+  ...QUOTA_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...TLS_MUTANTS,
   ...MOVE_MUTANTS,

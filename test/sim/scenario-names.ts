@@ -67,6 +67,7 @@ export type DisasterName = (typeof DISASTER_NAMES)[number];
  * `follower` runs `backup follow` on an etcd that is restored and emptied.
  * `spares` has free agents with a firewall, a slow link or maintenance.
  * `slow-store` has an archiver whose store hangs, crawls, fills up and fails, and watches what it holds in etcd.
+ * `obstacles` combines dead hosts, firewalls, maintenance and changes of quota and disk that nobody takes back.
  * Every other name stands for one fixed course of events, in which the seed only varies the cluster and the timing.
  */
 export const SCENARIO_NAMES = [
@@ -76,6 +77,7 @@ export const SCENARIO_NAMES = [
   'harm',
   'cure',
   'spares',
+  'obstacles',
   'damage',
   'outvoting',
   'second-site',

@@ -6,7 +6,9 @@ import { FAULTS, faultsIn, losesData } from './faults.ts';
 import { ARCHIVE_THEME, startWithUnusableArchive } from './faults-of-archives.ts';
 import { startMessageFaults } from './faults-of-network.ts';
 import { harmScriptOf } from './harm-run.ts';
+import { noObstacles } from './liveness-check.ts';
 import { moveScriptOf } from './move-run.ts';
+import { obstaclesScriptOf } from './obstacles-run.ts';
 import { outvotingScriptOf } from './outvoting-run.ts';
 import { type Chance, createChance, type RandomStream } from './prng.ts';
 import {
@@ -21,7 +23,7 @@ import { MEMBER_SIZES, OLD_DATA_DISASTERS } from './recovery/old-data-disasters.
 import { loseLaunches, returnAfterLostEpoch, worldOfLostEpoch } from './recovery/returning-disks.ts';
 import { secondSiteScriptOf } from './recovery/second-site.ts';
 import { DISASTER_NAMES, type DisasterName, type ScenarioName } from './scenario-names.ts';
-import { formCluster, isHealthy, settle } from './settling.ts';
+import { awaitLiveness, formCluster, isHealthy, settle } from './settling.ts';
 import type { SimStorage } from './sim-config.ts';
 import { sparesScriptOf } from './spares-run.ts';
 import { leaveStrayReservation } from './stray-reservation.ts';
@@ -187,6 +189,7 @@ function scriptOf(
   }
   if (scenario === 'cure') return cureScriptOf(seed, chance);
   if (scenario === 'spares') return sparesScriptOf(seed);
+  if (scenario === 'obstacles') return obstaclesScriptOf(seed, chance);
   if (scenario === 'damage') return damageScriptOf(seed, chance);
   if (scenario === 'outvoting') return outvotingScriptOf(seed, chance);
   if (scenario === 'launches-lost') return { world: { size: 3, hosts: 3, latencyMs: 1 }, play: loseLaunches };
@@ -256,6 +259,8 @@ async function runFaults(run: Run): Promise<void> {
   }
   say('no more faults');
   faultsEnded.abort();
+  // A scheduler may refuse to act on an old record, and `settle` has the operator's answer to that.
+  if (!world.isRecordRolledBack) await awaitLiveness(run, noObstacles());
   await settle(run);
   if (storage !== 'sandbox' && endings.chance(DISASTER_FRACTION))
     await endWithDisaster({ ...run, random: endings });

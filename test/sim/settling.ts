@@ -1,5 +1,7 @@
 import { resumeAll } from './faults-of-pods.ts';
+import { followQuotaAdvice } from './faults-of-quotas.ts';
 import { forceDefragmentation } from './faults-of-space.ts';
+import { LIVE_WITHIN_MS, livenessProblems, type Obstacles } from './liveness-check.ts';
 import type { Stage } from './recovery/disaster.ts';
 import { createOperator } from './recovery/operator.ts';
 import type { World } from './world.ts';
@@ -28,10 +30,54 @@ export async function settle(
   { approves = false, idleMs = 15_000, patienceMs = 5 * 60_000 } = {},
 ): Promise<void> {
   const { world } = run;
-  const operator = createOperator(run);
-  await heal(world);
-  let resumedAtMs = world.clock.monotonicMs();
+  const attend = createAttendance(run, { approves, off: [] });
+  await world.announceMaintenance([]);
+  await heal(world, []);
   const isHealthyAgain = () => {
+    attend();
+    requestFittingSize(world);
+    return isHealthy(world);
+  };
+  if (world.isRecordRolledBack) await deleteRecord(run, isHealthyAgain, patienceMs);
+  await world.runUntil('the cluster is healthy again', isHealthyAgain, HEALTHY_WITHIN_MS);
+  await checkIdle(world, idleMs);
+  await awaitCopiedFull(world);
+  const problems = await world.archiveProblems();
+  if (problems.length > 0) throw new Error(`the archive is invalid: ${problems.join('; ')}`);
+}
+
+/**
+ * Undoes the passing faults, but leaves the obstacles, the lost hosts and the maintenance schedule. The cluster must then
+ * become all that the remaining hosts allow.
+ */
+export async function awaitLiveness(run: Stage, obstacles: Obstacles): Promise<void> {
+  const { world } = run;
+  const { off } = obstacles;
+  const attend = createAttendance(run, { approves: false, off });
+  await heal(world, off);
+
+  const untilMs = world.clock.monotonicMs() + LIVE_WITHIN_MS;
+  const isLive = (): boolean => {
+    attend();
+    world.repeatSizeRequest();
+    const problems = livenessProblems(world, obstacles);
+    if (problems.length === 0 || world.clock.monotonicMs() < untilMs) return problems.length === 0;
+
+    const waits = world.blocked().map(({ code, message }) => `${code}: ${message}`);
+    throw new Error(`liveness violated: ${[...problems, ...waits].join('; ')}`);
+  };
+  await world.runUntil('the cluster is live', isLive, 2 * LIVE_WITHIN_MS);
+}
+
+/** Returns what an operator does regularly while waiting for the cluster. The hosts in `off` stay off. */
+function createAttendance(
+  run: Stage,
+  { approves, off }: { readonly approves: boolean; readonly off: readonly string[] },
+): () => void {
+  const { world } = run;
+  const operator = createOperator(run);
+  let resumedAtMs = world.clock.monotonicMs();
+  return () => {
     // Commands may have been lost, so the operator repeats them.
     if (world.clock.monotonicMs() - resumedAtMs > RESUME_AGAIN_MS && isAnythingPaused(world)) {
       resumedAtMs = world.clock.monotonicMs();
@@ -42,20 +88,13 @@ export async function settle(
       giveUpLaterEpoch(run);
     }
     // The operator may have switched hosts off for a recovery, which is over or was refused.
-    if ((world.record()?.outage ?? null) === null) startAgents(world);
+    if ((world.record()?.outage ?? null) === null) startAgents(world, off);
     operator.tidyUp();
     operator.attendAdoption();
-    requestFittingSize(world);
     forceDefragmentation(world);
+    followQuotaAdvice(world);
     world.forceUpdate();
-    return isHealthy(world);
   };
-  if (world.isRecordRolledBack) await deleteRecord(run, isHealthyAgain, patienceMs);
-  await world.runUntil('the cluster is healthy again', isHealthyAgain, HEALTHY_WITHIN_MS);
-  await checkIdle(world, idleMs);
-  await awaitCopiedFull(world);
-  const problems = await world.archiveProblems();
-  if (problems.length > 0) throw new Error(`the archive is invalid: ${problems.join('; ')}`);
 }
 
 /** The copy works in rounds. One round may copy a gap, and only the next one the full backup that follows the gap. */
@@ -133,24 +172,23 @@ async function checkIdle(world: World, idleMs: number): Promise<void> {
 /** The maximum number of calls to the master during {@link checkIdle}. Allows for a resubscription. */
 const IDLE_REQUESTS_MAX = 60;
 
-/** Undoes all faults that can be undone. */
-async function heal(world: World): Promise<void> {
+/** Undoes all faults that can be undone, except that the hosts in `off` stay off. */
+async function heal(world: World, off: readonly string[]): Promise<void> {
   world.planCrash(null);
-  await world.announceMaintenance([]);
   for (const host of world.hosts) if (!world.isGone(host)) await world.reactivate(host);
   world.network.healAll();
   world.archive?.heal();
   world.deny([]);
   world.endAbandoned();
   for (const host of world.hosts) world.slowDisk(host, 0);
-  startAgents(world);
+  startAgents(world, off);
   world.startScheduler();
   resumeAll(world);
   await world.run(1);
 }
 
-function startAgents(world: World): void {
-  for (const host of world.hosts) if (!world.isGone(host)) world.startAgent(host);
+function startAgents(world: World, off: readonly string[]): void {
+  for (const host of world.hosts) if (!world.isGone(host) && !off.includes(host)) world.startAgent(host);
 }
 
 /** Retries an unanswered resize request. If there are too few hosts for that size, requests a size that fits. */

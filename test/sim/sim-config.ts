@@ -64,6 +64,8 @@ export type SimOptions = Partial<
     | 'etcd'
     | 'moveFrom'
     | 'resources'
+    | 'silenceTimeoutMs'
+    | 'unreachableTimeoutMs'
     | 'updateStrategy'
     | 'volumeTimeoutMs'
     | 'recovery'

@@ -25,6 +25,8 @@ export interface OperatorControls {
   uninstall(by: 'environment' | 'operator'): void;
   /** Restarts the scheduler with changed options. Omitted options keep their values. */
   startWith(changes: SimOptions): void;
+  /** The members' options and resources in the scheduler's options. */
+  readonly requested: Pick<SchedulerConfig['spec'], 'etcd' | 'resources'>;
   /** The etcd version in the scheduler's options. */
   readonly requestedEtcd: string;
   /** Forces a rollout of the current options, even if the rollout is paused or waiting. Must be called regularly. */
@@ -118,6 +120,9 @@ export function createWorldOperator(
       startWith: (changes) => {
         specChanges = { ...specChanges, ...changes };
         schedulers.killScheduler(`to restart it with ${JSON.stringify(changes)}`, 100, 'all');
+      },
+      get requested() {
+        return config().spec;
       },
       get requestedEtcd() {
         return readPin(specChanges.artifact ?? simArtifact(1)).etcd ?? USUAL_VERSION;
