@@ -67,6 +67,8 @@ export interface ModelEtcd {
   requireUser(when: RequiresUser): void;
   /** Makes the disk of etcd's log on this host hang, until the returned function is called. */
   hangDisk(host: string): () => void;
+  /** The etcd that runs on this host will reject its database at each further start. Its log stays intact. */
+  spoilDatabase(host: string): void;
   readonly peerPorts: PeerPorts;
   /** Must be called whenever the connectivity between hosts changes. */
   networkChanged(): void;
@@ -196,6 +198,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
   let requiresUser: RequiresUser = 'no';
   let pids = 1000;
 
+  const spoiled = new WeakSet<EtcdProcess['data']>();
   const peerPorts = createPeerPorts(() => raft.review());
   const reachesPeer = (from: string, to: string): boolean =>
     options.reachable(from, to) && peerPorts.connects(from, to);
@@ -305,6 +308,10 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         if (opened.store !== undefined && options.logsRefusedHash !== false)
           spec.onLine?.(await mismatchLineOf(opened.store), 'stderr');
         fail(opened.rejection);
+        return;
+      }
+      if (spoiled.has(opened.data)) {
+        fail("panic: failed to find database snapshot file (snap: snapshot file doesn't exist)");
         return;
       }
       current = {
@@ -852,6 +859,9 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         hangs.delete(hang);
         applyHangs();
       };
+    },
+    spoilDatabase: (host) => {
+      for (const process of running) if (process.host === host) spoiled.add(process.data);
     },
     peerPorts,
     networkChanged: raft.review,
