@@ -55,12 +55,7 @@ test('one refusal lists what a new cluster lacks, and leaves no record, archive 
 
   const bare = await start(defective).ended;
   expect(bare.code).toBe(2);
-  for (const named of [
-    '--archive=none',
-    '--archive-key-file=none',
-    '--allow-defective-etcd',
-    'etcd-mesos init',
-  ])
+  for (const named of ['--archive=none', '--archive-key-file=none', '--allow-defective-etcd', '`init`'])
     expect(bare.stderr.replaceAll(/\s+/g, ' ')).toContain(named);
 
   const named = await start(defective, `--archive=${at('archive')}`, `--archive-key-file=${at('key')}`).ended;

@@ -13,6 +13,7 @@ import { apiKeyRule } from './option-rules.ts';
 import { type ResolvedOptions, throwIfAny } from './option-sources.ts';
 import { isRequired } from './option-spec.ts';
 import { listRows } from './option-table.ts';
+import { UNCHOSEN_ARCHIVE_KEY } from './unchosen.ts';
 
 /* What a follower demands of its options, and the defaults that depend on others. */
 
@@ -37,15 +38,20 @@ export function resolveFollowOptions(inputs: OptionInputs, defaultStateDir: stri
     ...inputs,
     file: inputs.file && anchorPaths(inputs.file),
   });
+  const isSet = (key: string): boolean => allEntries.some(({ option }) => option === key);
   const missing = listRows(FOLLOWER_TABLE)
-    .filter(([key, spec]) => isRequired(spec) && !allEntries.some(({ option }) => option === key))
+    .filter(([key, spec]) => isRequired(spec) && !isSet(key))
     .map(([, { name }]) => describeMissing(`--${name}`));
+  if (!isSet('archive') && !isSet('archiveKeyFile')) missing.push(UNCHOSEN_ARCHIVE_KEY);
   // A misspelt variable may be why an option is missing.
   if (missing.length > 0) throwIfAny([...findings.problems, ...findings.doubts, ...missing]);
   throwIfAny(findings.problems);
 
   const values = withDeclined(collectValues(FOLLOWER_TABLE, entries));
-  if (values.declined.includes('archive')) throwIfAny([describeMissing('--archive')]);
+  if (values.declined.includes('archive'))
+    throwIfAny([
+      contradiction('--archive', 'a follower cannot do without --archive', 'Name a directory or a bucket.'),
+    ]);
 
   const given = values as unknown as FollowOptions;
   const broken = [...placeRules(given), apiKeyRule(given)].filter(([isBroken]) => isBroken);

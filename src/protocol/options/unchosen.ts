@@ -1,8 +1,8 @@
-import { command, commandName, type Message, messageFields, option, sentences } from '../../base/message.ts';
+import { commandName, type Message, option, sentences } from '../../base/message.ts';
 import { wrongDataOf } from '../etcd-versions.ts';
 import { type Declined, NONE } from './declined.ts';
 import type { OptionProblem } from './option-reading.ts';
-import { OptionsError } from './option-sources.ts';
+import { OptionsError, throwIfAny } from './option-sources.ts';
 import type { SchedulerOptions } from './options.ts';
 
 /* What only the operator can choose, and has not chosen. A new cluster or archive is refused for it (rule D1). */
@@ -19,7 +19,7 @@ export type KeyChoice = Declined & Pick<SchedulerOptions, 'archiveKeyFile'>;
 export const isKeyUnchosen = ({ archiveKeyFile, declined }: KeyChoice): boolean =>
   archiveKeyFile === null && !declined.includes('archiveKeyFile');
 
-export const UNCHOSEN_KEY = unchosen(
+const UNCHOSEN_KEY = unchosen(
   '--archive-key-file',
   'a file for the key of its backups',
   sentences`Set ${option('--archive-key-file')}. For a new archive, a file that does not exist is created. For backups that any reader can open, set ${option('--archive-key-file', NONE)}.`,
@@ -84,25 +84,25 @@ function unchosenEtcd(options: SchedulerOptions, { etcdVersion }: MemberDefaults
 }
 
 function unchosen(where: string, what: string, hint: Message): OptionProblem {
-  return { code: 'missing', where, ...messageFields(sentences`- ${what} (${option(where)})`), hint };
+  return { code: 'missing', where, message: `a new cluster needs ${what}`, hint };
 }
 
-export function newClusterRefusal(missing: readonly OptionProblem[]): OptionsError {
-  const hint = sentences`The short way is ${command('init')}, which asks what it cannot know, and makes the keys. For a cluster that has lost its state, add ${option('--bootstrap', 'adopt')}, or ${option('--bootstrap', 'restore')} if its members are lost too.`;
-  return new OptionsError([
-    {
-      code: 'missing',
-      where: 'scheduler',
-      message: 'no cluster was created, because a new one needs:',
-      hint,
-    },
-    ...missing,
-  ]);
+/** Throws one `OptionsError` with all that is missing. */
+export function assertNothingUnchosen(missing: readonly OptionProblem[]): void {
+  if (missing.length === 0) return;
+
+  const hint = sentences`The short way is ${commandName('init')}, which asks what it cannot know, and makes the keys. For a cluster that has lost its state, add ${option('--bootstrap', 'adopt')}, or ${option('--bootstrap', 'restore')} if its members are lost too.`;
+  throwIfAny([...missing, { code: 'missing', where: 'scheduler', message: 'no cluster was created', hint }]);
 }
+
+export const UNCHOSEN_ARCHIVE_KEY: OptionProblem = {
+  ...UNCHOSEN_KEY,
+  message: 'a new archive needs a file for its key',
+};
 
 export function newArchiveRefusal(location: string): OptionsError {
-  const message = `no archive was found in ${location}, and a new one needs:`;
-  return new OptionsError([{ ...UNCHOSEN_KEY, message }, UNCHOSEN_KEY]);
+  const message = `no archive was found in ${location}, and ${UNCHOSEN_ARCHIVE_KEY.message}`;
+  return new OptionsError([{ ...UNCHOSEN_ARCHIVE_KEY, message }]);
 }
 
 export const HOW_TO_ENCRYPT = sentences`To encrypt the backups, stop the service, and copy them to a new location with ${commandName('backup copy', '--to-key-file')}. Then name that location in ${option('--archive')}, and the key in ${option('--archive-key-file')}.`;

@@ -2,9 +2,9 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import type { Admission } from '../../framework/take-over.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import {
+  assertNothingUnchosen,
   isKeyUnchosen,
   newArchiveRefusal,
-  newClusterRefusal,
   unchosenForCluster,
 } from '../../protocol/options/unchosen.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
@@ -22,8 +22,7 @@ export function createAdmission(
 ): Admission {
   return {
     assertNewCluster() {
-      const missing = unchosenForCluster(options, { user: ownUserName(), etcdVersion });
-      if (missing.length > 0) throw newClusterRefusal(missing);
+      assertNothingUnchosen(unchosenForCluster(options, { user: ownUserName(), etcdVersion }));
     },
     async assertFirstArchive() {
       if (options.archive === null || !isKeyUnchosen(options)) return;
