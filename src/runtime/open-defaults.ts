@@ -1,6 +1,5 @@
 import type { Finding } from '../assessment/problems.ts';
 import { type Message, option, sentences } from '../base/message.ts';
-import { NONE } from '../protocol/options/declined.ts';
 import type { SchedulerOptions } from '../protocol/options/options.ts';
 import { HOW_TO_ENCRYPT, isKeyUnchosen, type KeyChoice } from '../protocol/options/unchosen.ts';
 
@@ -13,7 +12,7 @@ export function plainArchiveWarnings(
 
   return [
     warningOf(
-      sentences`without ${option('--archive-key-file')}, whoever reads the backups reads all data. ${HOW_TO_ENCRYPT} To accept this, set ${option('--archive-key-file', NONE)}`,
+      sentences`without ${option('--archive-key-file')}, whoever reads the backups reads all data. ${HOW_TO_ENCRYPT}`,
     ),
   ];
 }
@@ -29,7 +28,7 @@ export function openDefaultWarnings(options: SchedulerOptions, ownUser: string):
   if (options.user === null && ownUser === 'root')
     warnings.push(
       warningOf(
-        sentences`the members run as root; move to a cluster with another ${option('--user')}, or accept this with ${option('--user', 'root')}`,
+        sentences`the members run as root; move to a cluster with another ${option('--user')}`,
       ),
     );
   return warnings;

@@ -93,8 +93,8 @@ test('without options an open cluster goes on, is adopted, and is not called saf
 
   for (const view of [restarted, adopted]) {
     expect([view.cluster, view.tls?.wanted]).toEqual([typed.cluster, 'off']);
-    expect(openDefaultsIn(view)).toContain('--tls=off');
-    expect(openDefaultsIn(view)).toContain('--archive-key-file=none');
+    expect(openDefaultsIn(view)).toContain('--tls=required');
+    expect(openDefaultsIn(view)).toContain('--archive-key-file');
     expect(view.safety?.verdict).not.toBe('yes');
   }
 });

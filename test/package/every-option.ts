@@ -164,6 +164,7 @@ export const EVERY_OPTION = {
       sha256: 'a'.repeat(64),
       etcd_version: '3.6.1',
       allow_untested_etcd: true,
+      allow_defective_etcd: true,
     },
   }),
 };

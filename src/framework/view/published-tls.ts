@@ -79,7 +79,7 @@ export function openByDefaultWarnings(
   if (spec.tls?.isAbsent !== true || record?.epoch.phase !== 'formed' || record.tls?.wanted === 'required')
     return [];
 
-  const message = sentences`anyone who reaches a member can read and change all data; set ${option('--tls', 'required')}, or accept this with ${option('--tls', 'off')}`;
+  const message = sentences`anyone who reaches a member can read and change all data; set ${option('--tls', 'required')}`;
   return [{ code: 'open-by-default', message }];
 }
 

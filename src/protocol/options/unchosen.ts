@@ -71,7 +71,7 @@ function unchosenInZooKeeper({
 function unchosenUser(options: SchedulerOptions, { user }: MemberDefaults): readonly OptionProblem[] {
   if (options.user !== null || user !== 'root') return [];
 
-  const hint = sentences`Set ${option('--user')} to a user that the agents have. To accept root, set ${option('--user', 'root')}.`;
+  const hint = sentences`Set ${option('--user')} to a user that the agents have. To accept root, set ${option('--user', user)}.`;
   return [unchosen('--user', 'a user for its members, which would otherwise run as root', hint)];
 }
 
