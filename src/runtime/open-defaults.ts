@@ -27,9 +27,7 @@ export function openDefaultWarnings(options: SchedulerOptions, ownUser: string):
     );
   if (options.user === null && ownUser === 'root')
     warnings.push(
-      warningOf(
-        sentences`the members run as root; move to a cluster with another ${option('--user')}`,
-      ),
+      warningOf(sentences`the members run as root; move to a cluster with another ${option('--user')}`),
     );
   return warnings;
 }

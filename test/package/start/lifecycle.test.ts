@@ -8,7 +8,7 @@ import { awaitMembers, startTestDcos, type TestDcos, WAIT_MS_MAX } from './test-
 
 const transport = createHttpTransport();
 
-test('the package installs without options, uninstalls completely and installs again', async (context) => {
+test('the package installs, uninstalls completely and installs again', async (context) => {
   const dcos = await startTestDcos(context);
   const app = renderApp({});
   const first = await dcos.deploy(app);

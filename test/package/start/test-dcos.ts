@@ -6,6 +6,7 @@ import { expect, type TestContext } from 'vitest';
 import { quote } from '../../../src/base/shell-quote.ts';
 import type { LocalAgentOptions, LocalCluster } from '../../../src/local/cluster/local-cluster.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
+import { createOrderKey } from '../../../src/protocol/signature.ts';
 import { type SchedulerProcess, watchScheduler } from '../../e2e/scheduler-process.ts';
 import { agentNames } from '../../e2e/small-agents.ts';
 import { isRealMesos, startMesos } from '../../mesos-under-test.ts';
@@ -73,6 +74,7 @@ export async function startTestDcos(
   context.onTestFinished(async () => await mesos.close());
   const secretsDirectory = path.join(directory, 'secrets');
   const images = new Map<string, ImageStandIn>();
+  const choices = await writeOpenChoices(directory);
   let bundle: string | undefined;
   const launch = async (app: MarathonApp): Promise<KeptScheduler> => {
     const sandbox = await mkdtemp(path.join(directory, 'sandbox-'));
@@ -82,6 +84,8 @@ export async function startTestDcos(
     const { environment, enter, entrypoint } = images.get(app.container.docker.image) ?? image;
     const env = {
       ...environment,
+      // The cluster of another release exists already, and must stay as it is.
+      ...(images.size === 0 && choices),
       ...withZooKeeper(app.env, zooKeeper.address),
       ...taskVariables(app, sandbox, port),
       TMPDIR: await mkdtemp(path.join(directory, 'tmp-')),
@@ -128,6 +132,19 @@ export async function startTestDcos(
       expect((await fetch(`${scheduler.apiUrl()}${app.readinessChecks[0].path}`)).status).toBe(200);
       return scheduler;
     },
+  };
+}
+
+/** What a new cluster needs, for an app that lacks the defaults of a site's package. The app's own variables win. */
+async function writeOpenChoices(directory: string): Promise<NodeJS.ProcessEnv> {
+  await writeFiles(directory, { 'zk.auth': 'etcd:secret\n' });
+  await writeFile(path.join(directory, 'order-key.pem'), createOrderKey().pem, { mode: 0o600 });
+  return {
+    ETCD_MESOS_TLS: 'off',
+    ETCD_MESOS_ARCHIVE: 'none',
+    ETCD_MESOS_ARCHIVE_KEY_FILE: 'none',
+    ETCD_MESOS_ZK_AUTH_FILE: path.join(directory, 'zk.auth'),
+    ETCD_MESOS_ORDER_KEY_FILE: path.join(directory, 'order-key.pem'),
   };
 }
 
