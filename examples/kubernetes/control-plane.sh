@@ -170,7 +170,7 @@ END
 
 # kube-apiserver needs etcd while it shuts down, so the proxies stop last.
 stop_all() {
-  for job in "${components[@]}" "${proxies[@]}" $tunnel; do
+  for job in "${components[@]}" "${proxies[@]}" $tunnel $keeper; do
     if kill "$job" 2>/dev/null; then wait "$job" || true; fi
   done
   [ -z "$private_dir" ] || rm -rf -- "$private_dir"
@@ -179,6 +179,7 @@ components=()
 # By status port.
 proxies=()
 tunnel=
+keeper=
 private_dir=
 proxy_dir=proxy
 # With a token, a proxy has a key and lends it to every client. So its files and its socket are private, and stay out
@@ -266,10 +267,14 @@ start_components() {
     admit_nodes &
     components=($! "${components[@]}")
   fi
-  if [ -n "${KUBE_MARATHON_URL:-}" ] && [ -n "${MARATHON_APP_ID:-}" ] && grep -q '"hasFirstNode":true' config/claim.json; then
-    keep_running etcd-mesos control-plane keep-node --marathon="$KUBE_MARATHON_URL" --app="$MARATHON_APP_ID" &
-    components=($! "${components[@]}")
-  fi
+}
+
+# The keeper is a child of this script itself, so the task lasts until it has removed the node after an uninstall.
+keep_first_node() {
+  [ -n "${KUBE_MARATHON_URL:-}" ] && [ -n "${MARATHON_APP_ID:-}" ] || return 0
+  [[ $(<config/claim.json) == *'"hasFirstNode":true'* ]] && ! kill -0 "$keeper" 2>/dev/null || return 0
+  etcd-mesos control-plane keep-node --marathon="$KUBE_MARATHON_URL" --app="$MARATHON_APP_ID" &
+  keeper=$!
 }
 
 # A recovery or a restore begins a new epoch. Controllers that remember the old one would delete restored objects, and
@@ -283,6 +288,7 @@ while :; do
 
   while kill -0 "${proxies[status_port]}" 2>/dev/null; do
     kill -0 "$apiserver" 2>/dev/null || { wait "$apiserver"; exit; }
+    keep_first_node
     sleep 0.5
   done
 
