@@ -33,6 +33,7 @@ const FORMATS: readonly (readonly [keys: RegExp, format: string])[] = [
       ] as const,
   ),
   [/^scheduler\.image$/, OPTIONS.artifactImage.kind.accepts],
+  [/^scheduler\.user$/, OPTIONS.user.kind.accepts],
   [/_access_key|_proxy$/, 'printable ASCII characters without spaces'],
   [/_secret$/, 'the name of a secret, such as etcd/my-secret'],
   [/directory$/, 'an absolute path'],

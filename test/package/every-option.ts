@@ -88,6 +88,7 @@ const COMMON = {
     cpus: 1,
     mem: 2048,
     image: 'registry.example/scheduler:1',
+    user: 'etcd-mesos-team-etcd',
     standby: true,
     order_key_fingerprint: '0123abcd',
     hostname_pattern: 'agent-\\d+',

@@ -162,15 +162,7 @@ async function inspect(
   const { schema, version } = target;
   const old = resolved && (release === null ? merge(defaultsOf(schema), resolved) : resolved);
 
-  const valuesFor = async (setup: Setup): Promise<Values> =>
-    JSON.parse(
-      jsonText(
-        merge(await packageOptionsOf(setup, stored), {
-          scheduler: { [FINGERPRINT]: wanted.fingerprint ?? undefined },
-        }),
-      ),
-    );
-  const values = merge(undoingSiteDefaults(target, own), await valuesFor(wanted));
+  const values = merge(undoingSiteDefaults(target, own), await valuesOf(wanted, stored, wanted.fingerprint));
   const complete = merge(defaultsOf(schema), values);
   const template = await readPackageFile('marathon.json.mustache');
   const before = old && readPackageValues(old, template);
@@ -189,7 +181,7 @@ async function inspect(
 
   const generated = await inspectGenerated(file, {
     stored,
-    lasting: await valuesFor(dcos.setup),
+    lasting: await valuesOf(dcos.setup, stored, wanted.fingerprint),
     installed: old && settingsOf(old),
   });
   const { cluster } = dcos;
@@ -249,6 +241,11 @@ async function inspect(
     withdraw: [takeBack],
     fallback: await inspectFallback(wanted.directory, installedValues, wayBackTo, dcos.waiter.clock),
   };
+}
+
+async function valuesOf(setup: Setup, stored: Values, fingerprint: string | null): Promise<Values> {
+  const identity = { scheduler: { [FINGERPRINT]: fingerprint ?? undefined } };
+  return JSON.parse(jsonText(merge(await packageOptionsOf(setup, stored), identity)));
 }
 
 function userOf(values: Values): string {

@@ -28,6 +28,8 @@ import type { Waiter } from './waiting.ts';
 
 const KEY_LABEL = 'ETCD_MESOS_ORDER_KEY';
 
+const curlLineOf = (...words: readonly string[]): string => lineOf(['curl', '--netrc-optional', ...words]);
+
 /** @param setup the directory without the options for one start */
 export async function openMarathon(setup: Setup, address: string, waiter: Waiter): Promise<Platform> {
   const file = path.join(setup.directory, MARATHON_FILE);
@@ -52,17 +54,10 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
           ? await ask([advertised])
           : sighting;
       },
-      wipeCommand: (task) =>
-        lineOf([
-          'curl',
-          '--netrc-optional',
-          '-X',
-          'DELETE',
-          `${hideCredentials(url)}/tasks/${task}?wipe=true`,
-        ]),
+      wipeCommand: (task) => curlLineOf('-X', 'DELETE', `${hideCredentials(url)}/tasks/${task}?wipe=true`),
       logAdvice: (task) =>
         `The reason is in the file stderr of its sandbox. The Mesos master’s page lists it as ${task}.`,
-      queueAdvice: `To see why, run: ${lineOf(['curl', '--netrc-optional', `${hideCredentials(base)}/v2/queue`])}`,
+      queueAdvice: `To see why, run: ${curlLineOf(`${hideCredentials(base)}/v2/queue`)}`,
       workedLately: (await readFormerValues(setup.directory, waiter.clock)) !== null,
     },
     waiter.clock,
