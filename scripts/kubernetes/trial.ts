@@ -126,14 +126,14 @@ async function runKubernetes(trial: LocalTrial, settings: TrialSettings, port: S
   const { tls } = await trial.api.view();
   const controlPlane = renderKubernetes(
     {
-      kubernetes: { 'etcd-tls': needsCertificate(tls), 'encryption-key': true },
+      kubernetes: { 'etcd-tls': needsCertificate(tls), 'encryption-key': true, 'secrets-directory': '' },
       mesos: { master: trial.cluster.masterAddress },
     },
     downloads,
   );
   const node = renderKubernetesNode(
     {
-      node: { cpus: 1, mem: 1024 },
+      node: { cpus: 1, mem: 1024, 'secrets-directory': '' },
       mesos: { master: marathon.masterAddress },
     },
     downloads,

@@ -20,12 +20,14 @@ export interface AdminRouter {
  * @param upstream returns the URL of the service's scheduler, or a status for the router to respond with
  * @param cosmos the URL of the package manager
  * @param marathon returns Marathon's answer for a path, or `null` for a 404
+ * @param mesos the URL of the Mesos master
  */
 export async function startAdminRouter(
   service: string,
   upstream: () => string | number,
   cosmos?: string,
   marathon?: (path: string) => object | null,
+  mesos?: string,
 ): Promise<AdminRouter> {
   const certificates = await makeCertificates('IP:127.0.0.1');
   const { key, certificate: cert, caFile } = certificates;
@@ -41,8 +43,13 @@ export async function startAdminRouter(
     if (headers.authorization !== `token=${LOGIN}`) return refuse(401);
     const known = marathon?.(/^\/service\/marathon(.*)/.exec(path)?.[1] ?? '');
     if (known) return void response.end(JSON.stringify(known));
-    const isForService = path.startsWith(`${prefix}/`);
-    const target = isForService ? upstream() : (cosmos ?? 404);
+    const routes = [
+      [prefix, upstream],
+      ['/mesos', () => mesos ?? 404],
+    ] as const;
+    const [own = '', find = () => cosmos ?? 404] =
+      routes.find(([start]) => path.startsWith(`${start}/`)) ?? [];
+    const target = find();
     if (typeof target === 'number') return refuse(target);
     // The real router does not verify a service's certificate either.
     const options = {
@@ -52,7 +59,7 @@ export async function startAdminRouter(
       rejectUnauthorized: false,
     };
     const forward = target.startsWith('https:') ? httpsRequest : httpRequest;
-    const forwarded = forward(target + path.slice(isForService ? prefix.length : 0), options, (answer) => {
+    const forwarded = forward(target + path.slice(own.length), options, (answer) => {
       pipeline(answer, response.writeHead(answer.statusCode ?? 502, answer.headers), () => undefined);
     });
     request.pipe(forwarded.on('error', () => refuse(502)));

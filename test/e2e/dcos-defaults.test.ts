@@ -66,7 +66,10 @@ test('the package’s apps work under the defaults of DC/OS, and a killed member
 
 /** Starts the Kubernetes app with stand-ins for the programs of Kubernetes. Returns the URL of its proxy. */
 async function startKubernetesApp(context: TestContext, dcos: TestDcos): Promise<string> {
-  const app = renderKubernetes({ mesos: { master: dcos.mesos.masterAddress } });
+  const app = renderKubernetes({
+    kubernetes: { 'secrets-directory': '' },
+    mesos: { master: dcos.mesos.masterAddress },
+  });
   const sandbox = await mkdtemp(join(dcos.directory, 'kubernetes-'));
   for (const name of app.fetch.map(({ uri }) => basename(uri))) {
     if (name === basename(CONTROL_PLANE_SCRIPT)) await cp(CONTROL_PLANE_SCRIPT, join(sandbox, name));

@@ -74,9 +74,11 @@ export async function startControlPlane(
   const sandbox = mkdtempSync(join(directory, 'sandbox-'));
   for (const name of app.fetch.map(({ uri }) => basename(uri)))
     symlinkSync(programOf(name), join(sandbox, name));
-  mkdirSync(join(sandbox, 'secrets'));
-  for (const { containerPath } of app.container.volumes)
-    symlinkSync(join(secrets, basename(containerPath)), join(sandbox, containerPath));
+  for (const { containerPath, hostPath } of app.container.volumes) {
+    mkdirSync(dirname(join(sandbox, containerPath)), { recursive: true });
+    const source = hostPath === undefined ? join(secrets, basename(containerPath)) : secrets;
+    symlinkSync(source, join(sandbox, containerPath));
+  }
   const ports = await freePorts(app.portDefinitions.length);
   const env = {
     ...app.env,

@@ -95,6 +95,7 @@ async function install(context: TestContext, offered: readonly string[]) {
   await writeScript(join(unfit, 'containerd'), 'echo containerd 1.4.12');
 
   const apps = keepApps<KubernetesApp, Task>(context, {
+    hasSecrets: true,
     hosts: () => offered,
     launch: (next, host) => {
       const env = { ...next.env, PATH: host === 'unfit' ? `${unfit}:${PATH}` : PATH };

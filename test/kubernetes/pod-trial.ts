@@ -147,6 +147,7 @@ export async function startPodTrial(
   context.onTestFinished(marathon.close);
   let hosts: readonly string[] = [];
   const apps: Apps = keepApps(context, {
+    hasSecrets: true,
     hosts: () => hosts,
     launch: (app: KubernetesApp, host) => marathon.launch(app, host),
   });
@@ -182,6 +183,7 @@ export async function startPodTrial(
         name: PLANE_APP,
         'etcd-mesos-framework-name': 'etcd',
         'etcd-tls': true,
+        'secrets-directory': '',
         ...options,
       };
       const app = packages.renderKubernetes(
@@ -210,6 +212,7 @@ export async function startPodTrial(
         cpus: 1,
         mem: 1024,
         labels: 'team=blue',
+        'secrets-directory': '',
         ...options,
       };
       const app = packages.renderKubernetesNode(

@@ -18,6 +18,8 @@ import {
 import { EXAMPLE_DOWNLOADS } from '../../scripts/package/universe-files.ts';
 import { temporaryDirectory } from '../proxy/proxy-process.ts';
 
+const FROM_STORE = { 'secrets-directory': '' };
+
 test('the example apps and resource.json are up to date', async () => {
   const app = renderKubernetes({
     kubernetes: { 'secrets-directory': '/etc/kubernetes/secrets', 'etcd-tls': true },
@@ -36,6 +38,12 @@ test('the example apps and resource.json are up to date', async () => {
   await expect(kubernetesNodeFiles(EXAMPLE_DOWNLOADS)['resource.json']).toMatchFileSnapshot(
     '../../package/kubernetes-node/resource.json',
   );
+});
+
+test('by default, no app needs a secret store', () => {
+  const controlPlane = renderKubernetes({});
+  const apps = [controlPlane, JSON.parse(controlPlane.env['FIRST_NODE_APP'] ?? ''), renderKubernetesNode({})];
+  expect(apps.map(({ secrets }) => secrets)).toEqual([{}, {}, {}]);
 });
 
 test('the option of 2015 selects the framework', () => {
@@ -68,7 +76,9 @@ test.for([
 
 test('a node gets no secret of the control plane, and its options stay out of the command', () => {
   const text = '$(reboot) "a\\b" <&>';
-  const app = renderKubernetesNode({ node: { 'kubelet-args': text, 'hostname-pattern': '10\\.0\\..*' } });
+  const app = renderKubernetesNode({
+    node: { 'kubelet-args': text, 'hostname-pattern': '10\\.0\\..*', ...FROM_STORE },
+  });
   expect(Object.values(app.secrets).map(({ source }) => source)).toEqual([
     'kubernetes-node/ca-crt',
     'kubernetes-node/bootstrap-pem',
@@ -104,7 +114,7 @@ test('the apps fetch only what is published', () => {
 });
 
 test('the proxy’s token is a secret file, and is needed only with etcd-tls', () => {
-  const { env, secrets, container } = renderKubernetes({ kubernetes: { 'etcd-tls': true } });
+  const { env, secrets, container } = renderKubernetes({ kubernetes: { 'etcd-tls': true, ...FROM_STORE } });
   const volume = container.volumes.find(
     ({ containerPath }) => containerPath === env['ETCD_MESOS_PROXY_TOKEN_FILE'],
   );
@@ -120,7 +130,7 @@ test.for([{ 'etcd-mesos-framework-name': 'disabled' }, { 'etcd-framework': 'etcd
 );
 
 test('the control plane refuses to start without any one of its secrets', (context) => {
-  const { secrets, container } = renderKubernetes({});
+  const { secrets, container } = renderKubernetes({ kubernetes: FROM_STORE });
   expect(container.volumes.map(({ secret = '' }) => secrets[secret]?.source)).toContain(
     'kubernetes/service-account-key',
   );

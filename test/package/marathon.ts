@@ -17,6 +17,7 @@ const DEPLOYMENT_MS_MAX = 240_000;
 
 export interface App {
   readonly id: string;
+  readonly secrets?: object;
   readonly instances: number;
   readonly constraints: readonly (readonly string[])[];
   readonly upgradeStrategy: { readonly minimumHealthCapacity: number; readonly maximumOverCapacity: number };
@@ -35,6 +36,8 @@ export interface Task {
 }
 
 export interface Agents<A, T> {
+  /** Whether Marathon has its feature `secrets`. That of open source DC/OS refuses every app that names one. */
+  readonly hasSecrets?: boolean;
   readonly hosts: (app: A) => readonly string[];
   /** Starts a task in a new sandbox, with new ports. */
   readonly launch: (app: A, host: string) => Promise<T>;
@@ -232,6 +235,9 @@ export function keepApps<A extends App, T extends Task>(
   return {
     running,
     put: (app) => {
+      if (agents.hasSecrets !== true && Object.keys(app.secrets ?? {}).length > 0)
+        throw new Error('Object is not valid');
+
       const kept = apps.get(absolute(app.id)) ?? new KeptApp(app, agents);
       apps.set(absolute(app.id), kept);
       kept.update(app);

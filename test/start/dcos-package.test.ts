@@ -30,6 +30,7 @@ test('start and dcos etcd take a bare install as their own, and an option can be
   await publish(site, 'etcd');
   await installBare(site);
 
+  await until('a test restore', WAIT_MS_MAX, async () => (await site.view()).archive?.lastVerification);
   expect(succeeded(await start())).toContain('No restart');
 
   failed(await site.attempt('dcos etcd backup now'));

@@ -9,7 +9,13 @@ import { type AdoptionRequest, prepareAdoption } from '../../install/adopt/adopt
 import type { CheckLine } from '../../install/check/check-line.ts';
 import { checkSetup } from '../../install/check/check-setup.ts';
 import { deliveryLines } from '../../install/keys/instruction.ts';
-import { CLIENTS, DCOS_MASTER, type Facts, PLATFORMS } from '../../install/setup/choices.ts';
+import {
+  CLIENTS,
+  DCOS_MASTER,
+  DEFAULT_DATA_SIZE,
+  type Facts,
+  PLATFORMS,
+} from '../../install/setup/choices.ts';
 import { assertFitsPackage } from '../../install/setup/dcos.ts';
 import { assertUnused, createDirectory } from '../../install/setup/new-directory.ts';
 import { describeAccess, type ProxyAccess, proxyAddressesOf } from '../../install/setup/proxy-access.ts';
@@ -69,7 +75,7 @@ export function register(command: Command): void {
     .addOption(
       new Option('--data-size <size>', 'Maximum size of the database, including its history')
         .argParser(parserOf(OPTIONS.quotaBytes.kind))
-        .default(2 * 1024 ** 3, '2GiB'),
+        .default(DEFAULT_DATA_SIZE, '2GiB'),
     )
     .option('--no-check', 'Write the directory without checking Mesos, the backups and etcd')
     .optionsGroup('For a running scheduler that has no directory:')

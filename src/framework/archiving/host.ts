@@ -19,8 +19,8 @@ export interface ArchiveHost {
   readonly spare?: SpareHasher | undefined;
   /** Set if a standby reads the sign of life alone, so that a new log segment cannot stand in for it. */
   readonly alwaysSigns?: true;
-  /** Set if nobody else tests an epoch's first backup. For a scheduler, `start` or the recovery does. */
-  readonly testsAtOnce?: true;
+  /** Set if nobody else may test an epoch's first backup. `start` and a recovery do. */
+  readonly testsAtOnce?: boolean | undefined;
   /**
    * Opens the current epoch for writing. Rejects with an `ArchiveError` if the archive is missing or not ours.
    * @param isFirst whether this host has archived nothing in the epoch

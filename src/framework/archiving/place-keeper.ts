@@ -150,7 +150,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
     signal: AbortSignal,
   ): Archiver {
     signal.throwIfAborted();
-    const { access, passes, fulls, spare, pace, testsAtOnce, clock, ids, log: logger } = this.shared;
+    const { access, passes, fulls, spare, pace, clock, ids, log: logger } = this.shared;
     const [{ connect, createSnapshotFile, fullSchedule }, { testRestore, limits }] = [
       access,
       this.place.access,
@@ -160,6 +160,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
       restoredAt === undefined ? undefined : { firstRevision: restoredAt, onFirstFull: fulls.add };
     const from = { members, connect, createSnapshotFile, spare, pace, restored, headStart, admitFull };
     const to = { archive, epoch, generation, fullSchedule, testRestore, limits, ...this.upkeepOf(archive) };
+    const testsAtOnce = this.shared.testsAtOnce === true && restored === undefined;
     const rest = { onLoss: this.watch.noteLoss, testsAtOnce, clock, ids, logger };
     this.archiver = startArchiver({ ...from, ...to, ...own, ...rest }, signal);
     return this.archiver;

@@ -30,6 +30,8 @@ export function createSchedulerHost(options: ArchivingOptions & Pick<ArchiveHost
     places,
     spare,
     writer: ids.uuid(),
+    // DC/OS installs a scheduler as a task, and then no `start` follows.
+    testsAtOnce: access.isSpoolInSandbox,
     openArchive: async (store, isFirst, signal) => {
       const record = await awaitData(signal);
       const opened = await openOwnArchive({ ...options, passes, places, store, record, isFirst }, signal);

@@ -11,9 +11,12 @@ import { readValues, type Setup } from './setup.ts';
 
 export const DCOS_FILE = 'dcos.json';
 
-/** Reads a file of this release's DC/OS package. */
+/** Reads a file of this release's DC/OS package. `npm run package` runs this module from the source tree. */
 export const readPackageFile = (name: string): Promise<string> =>
-  readFile(packagedFile(`package/${name}`) ?? `package/${name}`, 'utf8');
+  readFile(
+    packagedFile(`package/${name}`) ?? path.join(import.meta.dirname, '../../../package', name),
+    'utf8',
+  );
 
 /** The package's key for each of `OPTION_KEYS`, or the flag if there is none. The template says which sets an option. */
 export async function packageKeysFor({ archive, archiveCopy }: Setup['given']): Promise<readonly string[]> {

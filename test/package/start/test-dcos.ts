@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { chmod, cp, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir, userInfo } from 'node:os';
 import path from 'node:path';
@@ -16,6 +16,7 @@ import { UNDER_SECCOMP } from '../../seccomp.ts';
 import { clock, freePorts, until } from '../../wait.ts';
 import { startZooKeeper } from '../../zookeeper-server.ts';
 import type { MarathonApp } from '../cosmos.ts';
+import type { DcosStandIn } from '../dcos-stand-in.ts';
 import { keepApps, type MarathonApps, type Task } from '../marathon.ts';
 import { buildImageStandIn, type ImageStandIn } from './image-stand-in.ts';
 
@@ -49,9 +50,16 @@ export interface TestDcos {
   deploy(app: MarathonApp, caFile?: string): Promise<SchedulerTask>;
 }
 
+interface DcosKind {
+  readonly variant?: DcosStandIn['variant'];
+  /** Whether an app runs as its own user, who must exist. That needs root. */
+  readonly switchesUser?: boolean;
+}
+
 export async function startTestDcos(
   context: TestContext,
   agents: readonly LocalAgentOptions[] = agentNames(3).map((hostname) => ({ hostname, ...AGENT })),
+  { variant = 'enterprise', switchesUser = false }: DcosKind = {},
 ): Promise<TestDcos> {
   skipWithout(context, 'etcd', 'setpriv');
   skipUnless(context, !lacksZooKeeper(), 'ZooKeeper');
@@ -90,7 +98,11 @@ export async function startTestDcos(
       ...taskVariables(app, sandbox, port),
       TMPDIR: await mkdtemp(path.join(directory, 'tmp-')),
     };
-    const [program, ...args] = [...enter, ...entrypoint, ...app.args];
+    if (switchesUser) execFileSync('chown', ['-h', app.user, sandbox, env.TMPDIR]);
+    const asUser = switchesUser
+      ? ['setpriv', `--reuid=${app.user}`, `--regid=${app.user}`, '--init-groups']
+      : [];
+    const [program, ...args] = [...enter, ...asUser, ...entrypoint, ...app.args];
     const child = spawn(program, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
     const scheduler = { ...watchScheduler(child, sandbox), sandbox };
     const ended = scheduler.ended.then(({ code, stderr }) => {
@@ -105,6 +117,7 @@ export async function startTestDcos(
     for (const task of launches) await (await task).scheduler.kill();
   });
   const marathon = keepApps(context, {
+    hasSecrets: variant === 'enterprise',
     hosts: () => agents.map(({ hostname }) => hostname),
     launch: (app: MarathonApp) => {
       const task = launch(app);

@@ -1,0 +1,179 @@
+import { execFile } from 'node:child_process';
+import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import type { TestContext } from 'vitest';
+import { BUSYBOX, makeImages, SERVE } from '../../scripts/kubernetes/image.ts';
+import { type Marathon, startMarathon } from '../../scripts/kubernetes/marathon.ts';
+import type { KubernetesApp } from '../../scripts/package/kubernetes-app.ts';
+import { KUBECTL_ZIP } from '../../scripts/package/kubernetes-files.ts';
+import { lineOf } from '../../src/base/shell-quote.ts';
+import { PROGRAM } from '../built-program.ts';
+import { LOGIN, startAdminRouter } from '../cli/admin-router.ts';
+import { agentNames } from '../e2e/small-agents.ts';
+import type { MarathonApp } from '../package/cosmos.ts';
+import { startCosmos } from '../package/cosmos-server.ts';
+import { type DcosStandIn, writeDcos } from '../package/dcos-stand-in.ts';
+import { keepApps } from '../package/marathon.ts';
+import { serveMarathon } from '../package/marathon-api.ts';
+import { AGENT, routeToEtcd, startTestDcos, type TestDcos } from '../package/start/test-dcos.ts';
+import { writeScript } from '../runtime/artifact/fake-parts.ts';
+import { KUBERNETES_DIR } from './control-plane.ts';
+import { coreDnsImage, imageIn, onHost } from './pod-trial.ts';
+
+/* An operator's clone and `dcos`, with an empty DC/OS behind them. It needs a private machine, whose /etc all agents share. */
+
+const ROOT = join(import.meta.dirname, '../..');
+const NODE_HOST = 'node-1';
+
+export interface DcosShell {
+  readonly dcos: TestDcos;
+  /** The shell's folder and home. Its folder `www` is served. */
+  readonly home: string;
+  /** The backup location. */
+  readonly archive: string;
+  /** Runs commands, answers "yes" to a question, and returns their stdout. Rejects if one fails. */
+  readonly type: (commands: string) => Promise<string>;
+}
+
+type Variant = DcosStandIn['variant'];
+
+const isNode = ({ env }: KubernetesApp): boolean => 'KUBE_NODE_DIR' in env;
+
+export async function openDcosShell(context: TestContext, variant: Variant): Promise<DcosShell> {
+  // The apps' users must reach their sandboxes.
+  chmodSync(tmpdir(), 0o755);
+  const agents = [
+    ...agentNames(3).map((hostname) => ({ ...AGENT, hostname })),
+    // Its disk is too small for etcd.
+    { ...AGENT, hostname: NODE_HOST, diskMb: 100 },
+  ];
+  const dcos = await startTestDcos(context, agents, { variant, switchesUser: true });
+
+  const [home, archive] = [join(dcos.directory, 'home'), join(dcos.directory, 'archive')];
+  mkdirSync(archive);
+  await writeClone(home);
+
+  const folders = [join(home, 'bin'), dirname(PROGRAM), dirname(process.execPath)];
+  const PATH = [...folders, '/usr/local/bin:/usr/sbin:/usr/bin:/bin'].join(':');
+  await attachDcos(context, dcos, { variant, home, PATH });
+
+  const type = async (commands: string): Promise<string> => {
+    const settings = { cwd: home, env: { PATH, HOME: home }, signal: context.signal };
+    const running = promisify(execFile)('bash', ['-ec', commands], settings);
+    running.child.stdin?.on('error', () => undefined).end('yes\n'.repeat(commands.split('\n').length));
+    return (await running).stdout;
+  };
+  return { dcos, home, archive, type };
+}
+
+async function writeClone(home: string): Promise<void> {
+  const at = (file: string): string => join(home, file);
+  for (const folder of ['bin', 'kubernetes/server']) mkdirSync(at(folder), { recursive: true });
+  for (const folder of ['examples', 'scripts']) symlinkSync(join(ROOT, folder), at(folder));
+  symlinkSync(KUBERNETES_DIR, at('kubernetes/server/bin'));
+  makeImages(at('images'), [
+    ...(existsSync(join(KUBERNETES_DIR, 'coredns')) ? [coreDnsImage()] : []),
+    { ...BUSYBOX, names: [imageIn('nginx-pod.yml')], config: { Cmd: SERVE } },
+  ]);
+
+  await writeScript(at('bin/docker'), '[ "$1" = buildx ]');
+  await writeScript(at('bin/ssh'), 'exec sh -c "$2"');
+  // The program is built and in PATH already.
+  await writeScript(
+    at('bin/npm'),
+    `case "$1 $2" in
+    'run package') shift 3 && INIT_CWD=$PWD exec node scripts/package.ts "$@" ;;
+    'pack ' | 'install --global') ;;
+    *) exit 64 ;;
+    esac`,
+  );
+}
+
+interface Attachment {
+  readonly variant: Variant;
+  readonly home: string;
+  readonly PATH: string;
+}
+
+async function attachDcos(context: TestContext, dcos: TestDcos, attachment: Attachment): Promise<void> {
+  const { variant, home } = attachment;
+  const kubernetes = await keepKubernetes(context, dcos, attachment);
+  const keeperOf = (id: string) => (basename(id) === 'etcd' ? dcos.marathon : kubernetes);
+  const answer = (path: string): object | null => {
+    const [ofEtcd, ofKubernetes] = [dcos.marathon.answer(path), kubernetes.answer(path)];
+    if (path !== '/v2/apps') return ofEtcd ?? ofKubernetes;
+    return { apps: [ofEtcd, ofKubernetes].flatMap((list) => Object(list).apps) };
+  };
+
+  const cosmos = await startCosmos(context, {
+    repository: join(home, 'www/etcd/repo.json'),
+    put: (app: MarathonApp | KubernetesApp) => ('cmd' in app ? kubernetes.put(app) : dcos.marathon.put(app)),
+    restart: (id) => keeperOf(id).restart(id),
+    remove: (id) => keeperOf(id).remove(id),
+    answer,
+  });
+  const router = await startAdminRouter(
+    'etcd',
+    () => routeToEtcd(dcos),
+    cosmos.url,
+    answer,
+    dcos.mesos.masterUrl,
+  );
+  context.onTestFinished(router.close);
+
+  const env = lineOf(['env', ...Object.entries(router.environment).map((pair) => pair.join('='))]);
+  await writeDcos(join(home, 'bin'), {
+    variant,
+    ...(variant === 'enterprise' && { store: dcos.secretsDirectory }),
+    settings: { 'core.dcos_url': router.url, 'core.dcos_acs_token': LOGIN, 'core.ssl_verify': router.caFile },
+    ...cosmos.commands,
+    etcd: `${env} etcd-mesos --as-dcos-subcommand "$@"`,
+    kubectl: `unzip -qn ~/www/etcd/${KUBECTL_ZIP} -d ~/cli && ${env} ~/cli/bin/dcos-kubectl "$@"`,
+  });
+}
+
+async function keepKubernetes(context: TestContext, dcos: TestDcos, { variant, home, PATH }: Attachment) {
+  const apps = keepApps(context, {
+    hasSecrets: variant === 'enterprise',
+    hosts: (app: KubernetesApp) => (isNode(app) ? [NODE_HOST] : agentNames(3)),
+    launch: (app, host) =>
+      marathon.launch(onTestAgents(app, dcos, marathon, home), host, { isolated: isNode(app) }),
+    passes: async (url, { host }) => (await onHost(host, 'curl', '-ksm5', '--noproxy', '*', url)) === 'ok',
+  });
+  const marathon: Marathon = startMarathon({
+    masterUrl: dcos.mesos.masterUrl,
+    apiPort: await serveMarathon(context, apps),
+    programs: (_name, uri) => join(home, 'www', new URL(uri).pathname),
+    secrets: join(home, 'provided'),
+    image: join(home, 'images'),
+    env: { PATH },
+  });
+  context.onTestFinished(marathon.close);
+  return apps;
+}
+
+/** The task gets only the secrets that are in the store, or in the directory that it mounts. */
+function onTestAgents(
+  app: KubernetesApp,
+  { mesos, secretsDirectory }: TestDcos,
+  marathon: Marathon,
+  home: string,
+): KubernetesApp {
+  const volumes = app.container.volumes.flatMap(({ containerPath, secret = '', hostPath }) =>
+    hostPath === undefined
+      ? [{ containerPath, source: join(secretsDirectory, app.secrets[secret]?.source ?? '') }]
+      : readdirSync(hostPath).map((file) => ({
+          containerPath: join(containerPath, file),
+          source: join(hostPath, file),
+        })),
+  );
+  for (const { containerPath, source } of volumes)
+    cpSync(source, join(home, 'provided', isNode(app) ? 'node' : '', basename(containerPath)));
+
+  const masters = isNode(app)
+    ? { KUBE_MESOS_MASTER: marathon.masterAddress }
+    : { ETCD_MESOS_MASTER: mesos.masterAddress };
+  return { ...app, container: { volumes }, env: { ...app.env, ...masters } };
+}

@@ -1,0 +1,75 @@
+import { copyFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { isInPrivateMachine } from '../../scripts/kubernetes/machine.ts';
+import { lineOf } from '../../src/base/shell-quote.ts';
+import { type PublishedView, publishedViewSchema } from '../../src/protocol/api/view.ts';
+import { lacksZooKeeper, skipUnless } from '../needs.ts';
+import { until } from '../wait.ts';
+import { type DcosShell, openDcosShell } from './dcos-shell.ts';
+import { runInPrivateMachine, STEP_MS_MAX } from './pod-trial.ts';
+
+const PUBLISH =
+  'npm run package -- --assets https://downloads.example/etcd --output www/etcd --kubernetes kubernetes/server/bin --publish';
+
+test('three commands give a closed, backed-up etcd and a running pod on open source DC/OS', async (context) => {
+  skipUnless(context, !lacksZooKeeper(), 'ZooKeeper');
+  if (!isInPrivateMachine) return await runInPrivateMachine(context);
+
+  const shell = await openDcosShell(context, 'open');
+  const { dcos, home, archive, type } = shell;
+  writeFileSync(join(home, 'options.json'), '{"kubernetes": {"etcd-mesos-framework-name": "etcd"}}');
+  copyFileSync(join(home, 'examples/kubernetes/nginx-pod.yml'), join(home, 'nginx-pod.yml'));
+  await type(`${PUBLISH} --archive ${archive}`);
+
+  await type('dcos package install etcd');
+  await type('dcos package install --options=options.json kubernetes');
+  await type('dcos kubectl create -f nginx-pod.yml');
+
+  await until('the pod', STEP_MS_MAX, async () =>
+    /^nginx +1\/1 +Running/m.test(await type('dcos kubectl get pods')),
+  );
+  const view = await until('a verified backup', STEP_MS_MAX, async () => {
+    const shown = publishedViewSchema.parse(JSON.parse(await type('dcos etcd status --json')));
+    expect(shown).toMatchObject({
+      health: { state: 'healthy', voters: 3 },
+      archive: { state: 'following', lastVerification: { problems: [] } },
+    });
+    return shown;
+  });
+  expect(view.endpoints.client.join()).toMatch(/^(https:[^,]+,?){3}$/);
+
+  await expectClosedToNeighbour(shell, view);
+  await type('dcos etcd backup now');
+
+  const host = view.members[0]?.hostname;
+  await dcos.mesos.killHost(dcos.mesos.agents.findIndex(({ hostname }) => hostname === host));
+  expect(await type('dcos etcd drill run lose-majority')).toContain('lose-majority: passed');
+});
+
+/** `nobody` is the user of most services on DC/OS. */
+async function expectClosedToNeighbour(
+  { dcos, archive, type }: DcosShell,
+  view: PublishedView,
+): Promise<void> {
+  const asNeighbour = (...words: readonly string[]): Promise<string> =>
+    type(lineOf(['setpriv', '--reuid=nobody', '--regid=nogroup', '--clear-groups', ...words]));
+
+  const files = (await type(`find /etc/etcd-mesos-* ~/etcd ${archive} -type f`)).trim().split('\n');
+  expect(files).toEqual(
+    expect.arrayContaining(['/etc/etcd-mesos-etcd/archive.key', '/etc/etcd-mesos-kubernetes/ca.key']),
+  );
+  const listOpen = 'for file; do if [ -r "$file" ] || [ -w "$file" ]; then echo "$file"; fi; done';
+  expect(await asNeighbour('sh', '-c', listOpen, 'sh', ...files)).toBe('');
+
+  const curl = ['curl', '-q', '--silent', '--insecure', '--noproxy', '*', '--max-time', '30'];
+  const range = [...curl, '--fail', '--data', '{"key": "AA==", "range_end": "AA=="}'];
+  for (const url of view.endpoints.client.flatMap((one) => [one, one.replace('https', 'http')]))
+    await expect(asNeighbour(...range, `${url}/v3/kv/range`)).rejects.toMatchObject({ stdout: '' });
+
+  const post = [...curl, '--output', '/dev/null', '--write-out', '%{http_code}', '--json', '{}'];
+  for (const { ports } of dcos.marathon.running('etcd')) {
+    for (const path of ['/v1/uninstall', '/v1/pod/etcd-0/replace'])
+      expect(await asNeighbour(...post, `https://127.0.0.1:${ports[0]}${path}`)).toBe('401');
+  }
+}
