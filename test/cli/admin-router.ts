@@ -43,6 +43,7 @@ export async function startAdminRouter(
     if (headers.authorization !== `token=${LOGIN}`) return refuse(401);
     const known = marathon?.(/^\/service\/marathon(.*)/.exec(path)?.[1] ?? '');
     if (known) return void response.end(JSON.stringify(known));
+    if (marathon !== undefined && path.startsWith('/service/marathon/')) return refuse(404);
     const routes = [
       [prefix, upstream],
       ['/mesos', () => mesos ?? 404],
