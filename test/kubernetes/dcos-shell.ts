@@ -12,6 +12,7 @@ import { lineOf } from '../../src/base/shell-quote.ts';
 import { PROGRAM } from '../built-program.ts';
 import { LOGIN, startAdminRouter } from '../cli/admin-router.ts';
 import { agentNames } from '../e2e/small-agents.ts';
+import { findProgram } from '../needs.ts';
 import type { MarathonApp } from '../package/cosmos.ts';
 import { startCosmos } from '../package/cosmos-server.ts';
 import { type DcosStandIn, writeDcos } from '../package/dcos-stand-in.ts';
@@ -73,6 +74,8 @@ async function writeClone(home: string): Promise<void> {
   for (const folder of ['bin', 'kubernetes/server']) mkdirSync(at(folder), { recursive: true });
   for (const folder of ['examples', 'scripts']) symlinkSync(join(ROOT, folder), at(folder));
   symlinkSync(KUBERNETES_DIR, at('kubernetes/server/bin'));
+  // A drill runs its cluster on the operator's machine.
+  symlinkSync(findProgram('etcd') ?? '', at('bin/etcd'));
   makeImages(at('images'), [
     ...(existsSync(join(KUBERNETES_DIR, 'coredns')) ? [coreDnsImage()] : []),
     { ...BUSYBOX, names: [imageIn('nginx-pod.yml')], config: { Cmd: SERVE } },

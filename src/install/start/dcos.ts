@@ -120,8 +120,12 @@ async function askScheduler({ setup, cluster, appId }: Dcos): Promise<Sighting> 
 interface InstalledPackage {
   /** With the defaults. `null` if there is no such service. */
   readonly old: Values | null;
-  /** `null` if there is no such service, or Cosmos cannot be asked about it. */
-  readonly release: PackageRelease | null;
+  /** This release's package, with the defaults that the service has or will get. */
+  readonly target: PackageRelease;
+  /** The options that undo those of these defaults that are a site's. */
+  readonly undoing: Values;
+  /** The installed version, if the service has the package of another release. */
+  readonly upgradesFrom: string | null;
   readonly hasSubcommand: boolean;
   /** Marathon does not restart an app without instances. */
   readonly isSuspended: boolean;
@@ -140,9 +144,15 @@ async function readPackage(dcos: Dcos): Promise<InstalledPackage> {
   const described = app && cluster && (await describeService({ cluster, name: setup.options.frameworkName }));
   const release = described && { version: described.package.version, schema: described.package.config ?? {} };
   const stored = described === null ? printed : (described.resolvedOptions ?? {});
+
+  const own = await readOwnRelease();
+  const isCurrent = release !== null && isSameRelease(release, own);
+  const target = isCurrent ? release : await readPublished(own);
   return {
-    old: isValues(stored) ? merge(defaultsOf(release?.schema ?? {}), stored) : null,
-    release,
+    old: isValues(stored) ? merge(defaultsOf((release ?? target).schema), stored) : null,
+    target,
+    undoing: undoingSiteDefaults(target, own),
+    upgradesFrom: isCurrent ? null : (release?.version ?? null),
     hasSubcommand: isValues(printed),
     isSuspended: app?.instances === 0,
   };
@@ -155,20 +165,17 @@ async function inspect(
 ): Promise<SchedulerService> {
   const file = path.join(wanted.directory, DCOS_FILE);
   const stored = await readGenerated(file);
-  const { old: resolved, release, hasSubcommand, isSuspended } = await readPackage(dcos);
-  const own = await readOwnRelease();
-  const isUpgrade = release !== null && !isSameRelease(release, own);
-  const target = release === null || isUpgrade ? await readPublished(own) : release;
-  const { schema, version } = target;
-  const old = resolved && (release === null ? merge(defaultsOf(schema), resolved) : resolved);
+  const found = await readPackage(dcos);
+  const { old, upgradesFrom } = found;
+  const { schema, version } = found.target;
 
-  const values = merge(undoingSiteDefaults(target, own), await valuesOf(wanted, stored, wanted.fingerprint));
+  const values = merge(found.undoing, await valuesOf(wanted, stored, wanted.fingerprint));
   const complete = merge(defaultsOf(schema), values);
   const template = await readPackageFile('marathon.json.mustache');
   const before = old && readPackageValues(old, template);
   const after = readPackageValues(complete, template);
   const changes = [
-    ...(isUpgrade ? [{ name: PACKAGE_VERSION, before: release.version, after: version }] : []),
+    ...(upgradesFrom === null ? [] : [{ name: PACKAGE_VERSION, before: upgradesFrom, after: version }]),
     ...(old === null ? [] : changesTo(complete, old)),
   ];
   const packageKeys = await packageKeysFor(wanted.given);
@@ -191,26 +198,18 @@ async function inspect(
       : {};
   const keys = await inspectAgentKeys(wanted, old && userOf(old), cluster);
 
-  const install = ['dcos', 'package', 'install', 'etcd'];
-  // The plan has made the same check.
-  const update = (to: Values): Step =>
-    optionsStep([...dcosEtcd(wanted), 'update', 'start', '--replace'], to, ['--no-check']);
-  const restart = (): Step => {
-    if (old === null) return optionsStep(install, values, ['--yes', `--package-version=${version}`]);
-    if (isUpgrade) return upgradeStep(dcos.appId, version, values);
-    if (changes.length > 0 || isSuspended) return update(values);
-    return restarting(commandStep('dcos', 'marathon', 'app', 'restart', '--force', dcos.appId));
-  };
-  // An uninstall would destroy the members of whichever cluster has this name.
-  let takeBack = commandStep('dcos', 'marathon', 'app', 'remove', '--force', dcos.appId);
-  if (old !== null) takeBack = isUpgrade ? await inspectWayBack(dcos.appId) : update(old);
+  const isSame = old !== null && changes.length === 0;
+  const restart =
+    isSame && !found.isSuspended
+      ? restarting(commandStep('dcos', 'marathon', 'app', 'restart', '--force', dcos.appId))
+      : deployStep(dcos, found, values);
+  const takeBack = await inspectTakeBack(dcos, found);
   const classify = (change: Change): ServiceChange => classifyPackageChange(change, packageKeys);
   const wayBackTo = (saved: FormerValues): WayBack => ({
     changes: changesTo(complete, saved.service).map(classify),
-    revert: [update(saved.service), writeStep(file, jsonText(saved.generated))],
+    revert: [updateStep(dcos, saved.service), writeStep(file, jsonText(saved.generated))],
   });
   const installedValues = old && { service: old, generated: stored };
-  const isSame = old !== null && changes.length === 0;
   return {
     name: `the DC/OS service ${dcos.appId}`,
     installed: old && {
@@ -227,20 +226,36 @@ async function inspect(
     outdated: secrets.outdated,
     problems,
     notes: [...generated.notes, ...notes, ...keys.notes],
-    prepare: [
-      ...when(
-        old !== null && (isUpgrade || !hasSubcommand),
-        commandStep(...install, '--cli', '--yes', `--package-version=${version}`),
-      ),
-      ...secrets.prepare,
-      ...keys.prepare,
-    ],
-    restart: isSame ? [restart()] : [restart(), ...generated.write],
+    prepare: [...subcommandSteps(found), ...secrets.prepare, ...keys.prepare],
+    restart: isSame ? [restart] : [restart, ...generated.write],
     tidy: [...(isSame ? generated.write : []), ...keys.tidy],
     revert: [takeBack, ...generated.putBack],
     withdraw: [takeBack],
     fallback: await inspectFallback(wanted.directory, installedValues, wayBackTo, dcos.waiter.clock),
   };
+}
+
+const INSTALL = ['dcos', 'package', 'install', 'etcd'];
+
+function deployStep(dcos: Dcos, { old, target, upgradesFrom }: InstalledPackage, values: Values): Step {
+  if (old === null) return optionsStep(INSTALL, values, ['--yes', `--package-version=${target.version}`]);
+  return upgradesFrom === null ? updateStep(dcos, values) : upgradeStep(dcos.appId, target.version, values);
+}
+
+/** The plan has made the same check as `update start` would. */
+function updateStep({ setup }: Dcos, values: Values): Step {
+  return optionsStep([...dcosEtcd(setup), 'update', 'start', '--replace'], values, ['--no-check']);
+}
+
+async function inspectTakeBack(dcos: Dcos, { old, upgradesFrom }: InstalledPackage): Promise<Step> {
+  // An uninstall would destroy the members of whichever cluster has this name.
+  if (old === null) return commandStep('dcos', 'marathon', 'app', 'remove', '--force', dcos.appId);
+  return upgradesFrom === null ? updateStep(dcos, old) : await inspectWayBack(dcos.appId);
+}
+
+function subcommandSteps({ old, target, upgradesFrom, hasSubcommand }: InstalledPackage): readonly Step[] {
+  const install = commandStep(...INSTALL, '--cli', '--yes', `--package-version=${target.version}`);
+  return when(old !== null && (upgradesFrom !== null || !hasSubcommand), install);
 }
 
 async function valuesOf(setup: Setup, stored: Values, fingerprint: string | null): Promise<Values> {
