@@ -38,7 +38,7 @@ import { maintainSpace } from './space/space.ts';
 import { deliverStates, withoutEarlyStarts } from './tls/certificates.ts';
 import { tendTls } from './tls/wanted-state.ts';
 import { cureMembers } from './updates/cures.ts';
-import { rollOut } from './updates/rollout.ts';
+import { delayNextStep, rollOut } from './updates/rollout.ts';
 import { rollTls } from './updates/tls-rounds.ts';
 
 /**
@@ -138,7 +138,7 @@ function mend(pass: Pass, stage: Stage, listed: Membership | null): void {
   if (stage !== 'in-doubt') applySize(pass, membership);
   if (stage !== 'formed') return;
   // These two abandon seats and take them back. The repair must act on what holds now, because it cannot be undone.
-  moveFromMaintenance(pass, membership);
+  if (moveFromMaintenance(pass, membership)) delayNextStep(pass);
   maintainSpace(pass, membership);
   if (membership !== null) {
     liftLeftFence(pass, membership);

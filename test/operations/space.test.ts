@@ -160,9 +160,10 @@ test('a larger quota ends NOSPACE although no agent has room for its disk, and c
   }
 
   await restartWith('--quota-backend-bytes=512MiB', '--disk', '100000');
-  await write('after the update', () => Promise.resolve(false));
   // A volume of 1024 MiB holds the log and two such databases.
-  expect(quotas()).toEqual(Array(3).fill(256 * 1024 ** 2));
+  await until('the larger quota', PHASE_MS_MAX, () => quotas().every((bytes) => bytes === 256 * 1024 ** 2));
+  await until('the move to wait', PHASE_MS_MAX, () => trial.record().seats.some(({ lost }) => lost !== null));
+  await write('after the update', () => Promise.resolve(false));
 
   await restartWith('--disk', '560');
   expect(await until('the refusal', PHASE_MS_MAX, refusal)).toContain('a quota of 16MiB is too small');

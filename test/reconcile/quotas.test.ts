@@ -3,7 +3,7 @@ import { tarballId, writePin } from '../../src/protocol/artifact-pin.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { decide } from '../../src/reconcile/decide.ts';
 import type { Spec } from '../../src/reconcile/observation.ts';
-import { optionsOn } from '../../src/reconcile/updates/quotas.ts';
+import { optionsOn } from '../../src/reconcile/versions/seat-options.ts';
 import { SmallWorld } from './small-world.ts';
 
 const MIB = 1024 ** 2;

@@ -36,6 +36,6 @@ export const QUOTA_MUTANTS: readonly Mutant[] = [
     name: 'update-outlasts-alarm',
     about: 'an update goes on after its step has raised an alarm',
     scenario: 'obstacles',
-    replace: { 'src/reconcile/updates/update-steps.ts': { stopAtAlarm: () => () => {} } },
+    replace: { 'src/reconcile/updates/update-steps.ts': { failureByAlarm: () => () => null } },
   },
 ];

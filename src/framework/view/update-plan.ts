@@ -2,12 +2,12 @@ import { command, joinMessages, listParts, type Message, sentences } from '../..
 import type { PlanStatus, PublishedPlan } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Target } from '../../protocol/record/open-changes.ts';
+import { isMovedByUpdate } from '../../reconcile/cluster/waiting-moves.ts';
 import { cannotStart } from '../../reconcile/members/failing-launches.ts';
 import { membershipOf } from '../../reconcile/members/membership.ts';
 import type { Observation, Spec } from '../../reconcile/observation.ts';
 import { type Pass, slotsOf, startPass, updateNeedsForce } from '../../reconcile/pass.ts';
 import { objectionToTarget } from '../../reconcile/updates/update-objections.ts';
-import { isMovedByUpdate } from '../../reconcile/updates/update-steps.ts';
 import {
   describeUpdate,
   differenceOf,

@@ -3,6 +3,7 @@ import { extraScanMs } from '../../protocol/long-scans.ts';
 import type { Probe } from '../../protocol/member-status.ts';
 import { DEFRAGMENT_MS_MAX } from '../../protocol/orders.ts';
 import type { Disruption } from '../../protocol/record/open-changes.ts';
+import { isInService, isMoving, waitsForRoom } from '../in-service.ts';
 import { whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
 import { handOver, stepDown } from '../members/handover.ts';
@@ -26,7 +27,6 @@ import { type Objection, objectionToStoppingVoter } from '../quorum.ts';
 import { isSettled } from '../tls/setups.ts';
 import { changeSetup } from '../tls/wanted-state.ts';
 import { applySetup } from './tls-restart.ts';
-import { isInService, isMoving, waitsForRoom } from './waiting-moves.ts';
 
 /*
  * A disruption is a planned stop, restart or defragmentation of a member. Only one member is disrupted at a time, and

@@ -3,28 +3,28 @@ import { isBeingRemoved, type Membership, memberOf } from '../members/membership
 import { type DraftSeat, isSurplus, type Pass, seatsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import type { Objection } from '../quorum.ts';
-import { delayNextStep } from '../updates/update-steps.ts';
 import { changeInProgress } from './disruption.ts';
 
 /**
  * Moves members off agents that have maintenance scheduled. A moving member's seat is abandoned, but the member remains
  * a voter until its replacement is ready. Members move one at a time, and only while all members are healthy. A move
  * can be cancelled until the old member's removal starts.
+ * @returns whether a move has begun
  */
-export function moveFromMaintenance(pass: Pass, membership: Membership | null): void {
+export function moveFromMaintenance(pass: Pass, membership: Membership | null): boolean {
   for (const seat of pass.record.seats) {
     if (seat.lost?.cause === 'maintenance' && mayStay(pass, membership, seat)) reinstateSeat(seat);
   }
   // Moving members for maintenance is part of the recovery plan, so do nothing while that plan is paused.
-  if (isPaused(pass.record, 'recovery')) return;
-  if (membership === null || objectionToMove(pass, membership) !== null) return;
+  if (isPaused(pass.record, 'recovery')) return false;
+  if (membership === null || objectionToMove(pass, membership) !== null) return false;
   const next = candidates(pass, membership)[0];
-  if (next === undefined) return;
+  if (next === undefined) return false;
   const { startMs, seat } = next;
   const when = startMs <= pass.seen.wallMs ? 'since' : 'from';
   const message = `${seat.hostname} is under maintenance ${when} ${new Date(startMs).toISOString()}`;
   abandonSeat(seat, { cause: 'maintenance', message });
-  delayNextStep(pass);
+  return true;
 }
 
 /** Whether to cancel a move. The reasons are cancelled maintenance, a more urgent repair, or a task that has exited. */

@@ -1,30 +1,28 @@
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Rollout } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
-import { isDisabled } from '../members/failing-launches.ts';
-import { type Facts, freshStatus } from '../pass.ts';
+import { waitsForRoom } from '../in-service.ts';
+import { abandonSeat } from '../losses.ts';
+import type { DraftSeat } from '../pass.ts';
 
-/*
- * A planned move can wait for room for months. Until its successor has a seat, the member is updated, defragmented and
- * restarted like any other (rule H13).
- */
+/* Tells a move that only waits for room from work that is under way (rule H13). */
 
-/** Whether the member leaves its agent by plan, and not because it has failed. */
-export function isMoving({ lost }: Seat): boolean {
-  return lost?.cause === 'moved' || lost?.cause === 'maintenance';
+const MOVE_REASON = 'the member cannot be updated in place on ';
+
+export function moveForUpdate(seat: DraftSeat): void {
+  abandonSeat(seat, { cause: 'moved', message: MOVE_REASON + seat.hostname });
 }
 
-/** Whether the seat's member is a voter that is to move, and has nowhere to go yet. */
-export function waitsForRoom({ seats, intent, epoch }: ClusterRecord, seat: Seat): boolean {
-  if (!isMoving(seat) || epoch.voters?.includes(seat.id) !== true || intent?.slot === seat.slot) return false;
-  return seats.every(({ slot, lost }) => slot !== seat.slot || lost !== null);
+/** An operator's `pod replace` has the same cause, and a rollout must not take that back. */
+export function isMovedByUpdate({ lost }: Seat): boolean {
+  return lost?.cause === 'moved' && lost.message.startsWith(MOVE_REASON);
 }
 
-/** Whether planned work includes the seat. It leaves out a member that is being replaced, or that is down and will be. */
-export function isInService(facts: Facts, seat: Seat): boolean {
-  if (seat.lost === null) return true;
-
-  const status = freshStatus(facts, seat);
-  return waitsForRoom(facts.record, seat) && status !== null && !isDisabled(status);
+/** Returns the rollout's step, unless it is a move that waits for room. Such a step disturbs nothing. */
+export function activeStepOf(record: ClusterRecord): Rollout['step'] {
+  const step = record.rollout?.step ?? null;
+  const seat = record.seats.find(({ id }) => id === step?.seat);
+  return seat !== undefined && isMovedByUpdate(seat) && waitsForRoom(record, seat) ? null : step;
 }
 
 /** Whether the slot has an abandoned seat, and more is going on there than a wait for room. */

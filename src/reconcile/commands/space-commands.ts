@@ -1,7 +1,6 @@
 import { command, type Message, sentences } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { riskToQuorum } from '../cluster/disruption.ts';
-import { isInService } from '../cluster/waiting-moves.ts';
 import {
   type AppliedCommand,
   already,
@@ -12,6 +11,7 @@ import {
   refused,
   WAIT_HINT,
 } from '../command-answers.ts';
+import { isInService } from '../in-service.ts';
 import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import { alarmsOf, leaderLast, type Membership, memberOf } from '../members/membership.ts';
 import { type DraftSeat, objectionToOrder, type Pass } from '../pass.ts';

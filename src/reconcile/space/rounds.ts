@@ -2,7 +2,7 @@ import { DAY_MS } from '../../base/duration.ts';
 import { sentences } from '../../base/message.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
 import { objectionToDisruption, openDisruption, withdrawDisruption } from '../cluster/disruption.ts';
-import { isInService } from '../cluster/waiting-moves.ts';
+import { isInService } from '../in-service.ts';
 import { leaderLast, type Membership } from '../members/membership.ts';
 import {
   BUSY_WAKE_MS,

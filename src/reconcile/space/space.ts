@@ -3,7 +3,7 @@ import { compareUint64 } from '../../protocol/identifiers.ts';
 import { extraScanMs } from '../../protocol/long-scans.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
 import { riskToQuorum } from '../cluster/disruption.ts';
-import { isInService } from '../cluster/waiting-moves.ts';
+import { isInService } from '../in-service.ts';
 import { alarmsOf, type Membership } from '../members/membership.ts';
 import { BUSY_WAKE_MS, block, order, type Pass, wakeWithin } from '../pass.ts';
 import { ARCHIVE_MS_MAX, compactTo, heldRevisionOf } from './compaction.ts';

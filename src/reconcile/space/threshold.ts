@@ -2,10 +2,10 @@ import { HOUR_MS } from '../../base/duration.ts';
 import { command, optionName, sentences } from '../../base/message.ts';
 import { defragmentDefectOf } from '../../protocol/etcd-versions.ts';
 import { isWithin } from '../../protocol/options/daily-window.ts';
+import { activeStepOf } from '../cluster/waiting-moves.ts';
 import type { Membership } from '../members/membership.ts';
 import { block, objectionToOrder, type Pass } from '../pass.ts';
 import { isEveryVoterHealthy, type Objection } from '../quorum.ts';
-import { activeStepOf } from '../updates/update-steps.ts';
 import { BY_SCHEDULER, type DraftSpace, dropRound, newRound, REST_MS_MAX } from './rounds.ts';
 import { type DbUsage, usagesOf } from './usage.ts';
 

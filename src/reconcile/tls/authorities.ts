@@ -5,7 +5,7 @@ import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { holdersOf } from '../../protocol/tls/issued.ts';
 import { servesTls, type TrustedAuthority, withoutMarks } from '../../protocol/tls/member-tls.ts';
 import { timesOf } from '../clocks.ts';
-import { isInService } from '../cluster/waiting-moves.ts';
+import { isInService } from '../in-service.ts';
 import type { Spec } from '../observation.ts';
 import { type Draft, type Facts, freshStatus, type Pass, wakeWithin } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';

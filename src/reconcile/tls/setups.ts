@@ -11,8 +11,8 @@ import {
   TRUSTED_MAX,
 } from '../../protocol/tls/member-tls.ts';
 import { timesOf } from '../clocks.ts';
-import { isInService } from '../cluster/waiting-moves.ts';
 import type { MemberList } from '../decision.ts';
+import { isInService } from '../in-service.ts';
 import { type Facts, freshStatus } from '../pass.ts';
 
 /*

@@ -1,6 +1,6 @@
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import { waitsForRoom } from '../cluster/waiting-moves.ts';
+import { waitsForRoom } from '../in-service.ts';
 import { cannotStart, forgiveLaunches } from '../members/failing-launches.ts';
 import { isMemoryKill } from '../members/memory-kills.ts';
 import { servesClients } from '../members/name-tasks.ts';
@@ -17,7 +17,7 @@ import {
 } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { isSameOptions, type Run } from '../versions/artifacts.ts';
-import { optionsOn } from './quotas.ts';
+import { optionsOn } from '../versions/seat-options.ts';
 import { objectionToNewQuota } from './update-objections.ts';
 import { differenceOf, forcedStep } from './update-target.ts';
 

@@ -1,14 +1,10 @@
 import { command, type Message, option, optionName, sentences } from '../../base/message.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import type { PublishedMember } from '../../protocol/api/view.ts';
-import { largestQuotaBytes } from '../../protocol/options/disk-and-memory.ts';
 import { formatSize } from '../../protocol/options/option-kinds.ts';
-import type { Target } from '../../protocol/record/open-changes.ts';
-import type { Seat } from '../../protocol/record/seat.ts';
 import { QUOTA_WARNING_RATIO } from '../space/usage.ts';
-import { volumeCopyOf } from '../versions/volume-copy.ts';
 
-/* A new quota is judged against the data and the volumes that the members have today (rule H13). */
+/* A new quota is judged against the data that the members have today (rule H13). */
 
 const MIB = 1024 ** 2;
 
@@ -41,16 +37,4 @@ export function objectionToQuota(databases: readonly Database[], quotaBytes: num
     `and must stay below ${QUOTA_WARNING_RATIO * 100} % of it`;
   const raise = sentences`Keep ${option('--quota-backend-bytes')} at ${formatSize(leastBytes)} or more; if it is not set, it follows ${optionName('--disk')} and ${optionName('--mem')}`;
   return { problem, advice: sentences`${raise}. Or first ${shrink} ${command('defragment')}` };
-}
-
-/** Returns the options that the member can have where it is. A volume that is to be replaced limits a larger quota. */
-export function optionsOn(
-  seat: Seat,
-  { etcd, resources }: Pick<Target, 'etcd' | 'resources'>,
-): Target['etcd'] {
-  if (seat.resources.diskMb >= resources.diskMb) return etcd;
-
-  const disks = { diskMb: seat.resources.diskMb, walDiskMb: seat.wal?.diskMb ?? null };
-  const heldBytes = largestQuotaBytes(disks, volumeCopyOf(seat, seat.pinned) !== null);
-  return { ...etcd, quotaBytes: Math.min(etcd.quotaBytes, Math.max(heldBytes, seat.pinned.etcd.quotaBytes)) };
 }

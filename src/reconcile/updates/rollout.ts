@@ -9,10 +9,9 @@ import {
   openDisruption,
   withdrawDisruption,
 } from '../cluster/disruption.ts';
-import { objectionToMove } from '../cluster/maintenance.ts';
-import { isBeingReplaced } from '../cluster/waiting-moves.ts';
+import { activeStepOf, isBeingReplaced, isMovedByUpdate, moveForUpdate } from '../cluster/waiting-moves.ts';
 import { reinstateSeat } from '../losses.ts';
-import { authenticationObstacle, hidesStatus } from '../members/etcd-authentication.ts';
+import { hidesStatus } from '../members/etcd-authentication.ts';
 import { cannotStart, forgiveLaunches } from '../members/failing-launches.ts';
 import { isBeingRemoved, leaderLast, type Membership } from '../members/membership.ts';
 import { servesClients } from '../members/name-tasks.ts';
@@ -28,7 +27,6 @@ import {
   wakeWithin,
 } from '../pass.ts';
 import { forgetPlan, isPaused } from '../paused-plans.ts';
-import { isEveryVoterHealthy, type Objection } from '../quorum.ts';
 import {
   changesMemberMinor,
   needsFullBackup,
@@ -38,15 +36,14 @@ import {
 import { cancelUnwantedDowngrade, prepareDowngrade, reportLeftDowngrade } from './etcd-downgrades.ts';
 import { objectionToNewQuota, objectionToStep } from './update-objections.ts';
 import {
-  activeStepOf,
+  failureByAlarm,
   gainsByRestart,
-  isMovedByUpdate,
+  isClusterHealthy,
   isPinnedBehind,
   lacksWhatFits,
-  moveForUpdate,
   newStep,
   nextToLeave,
-  stopAtAlarm,
+  obstacleToMove,
 } from './update-steps.ts';
 import {
   describeUpdate,
@@ -111,6 +108,11 @@ export function rollOut(pass: Pass, membership: Membership | null): void {
     block(pass, 'update-failed', slot, `the update stopped: ${message}; ${hint}`);
   }
   if (cancelling === null) closeRollout(pass, rollout);
+}
+
+/** A move that has just begun gets a few seconds to find room, before it counts as waiting for that. */
+export function delayNextStep({ record: { rollout } }: Pass): void {
+  if (rollout !== null) rollout.steadyMs = 0;
 }
 
 /** Returns the etcd version being rolled out, or `null` if it is unknown or the rollout changes only options. */
@@ -238,6 +240,14 @@ function failureOf(
   return `the member did not become healthy within ${Math.round(waitedMs / 1000)} s: ${detail}`;
 }
 
+function stopAtAlarm(pass: Pass, rollout: Draft<Rollout>): void {
+  const { step } = rollout;
+  if (step === null) return;
+
+  const message = failureByAlarm(pass, step, rollout);
+  if (message !== null) rollout.failed ??= { slot: step.slot, message, atMs: pass.seen.wallMs };
+}
+
 /** A member serves without a flag that its etcd rejects, so its health does not show the failure. */
 function stopAtRejectedFlag(pass: Pass, rollout: Draft<Rollout>): void {
   for (const seat of pass.record.seats) {
@@ -313,14 +323,6 @@ function beginStep(pass: Pass, membership: Membership | null, rollout: Draft<Rol
   else openUpdate(pass, rollout, seat);
 }
 
-function obstacleToMove(pass: Pass, membership: Membership | null): Objection {
-  const obstacle = authenticationObstacle(pass) ?? (membership && objectionToMove(pass, membership));
-  const leaving = nextToLeave(pass);
-  return (
-    obstacle ?? (leaving === undefined ? null : `${leaving.slot} has to leave ${leaving.hostname} first`)
-  );
-}
-
 /** Updates a crash-looping member immediately. The update replaces any other disruption planned for the member. */
 function updateUnstartable(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): void {
   rollout.step = newStep(pass.record, seat);
@@ -362,21 +364,6 @@ function nextUnstartable(
       !isSameArtifact(seat.pinned.artifact, target.artifact) &&
       !changesMemberMinor(pass, seat, target) &&
       cannotStart(pass, seat),
-  );
-}
-
-/** Whether all members are healthy, and no change is in progress. A move or a scale-up may be waiting for room. */
-function isClusterHealthy(pass: Pass, membership: Membership | null): boolean {
-  const { intent, disruption, seats, size } = pass.record;
-  if (membership === null || intent !== null || disruption !== null) return false;
-  const { voters } = membership.set;
-  const kept = seats.filter(({ lost }) => lost === null);
-  return (
-    !seats.some(({ slot }) => isBeingReplaced(pass.record, slot)) &&
-    kept.every(({ taskEnd, paused }) => taskEnd === null && paused === null) &&
-    voters.size >= Math.min(size, new Set(seats.map(({ slot }) => slot)).size) &&
-    membership.members.length === voters.size &&
-    isEveryVoterHealthy(membership.set)
   );
 }
 

@@ -1,7 +1,7 @@
 import type { Seat } from '../../protocol/record/seat.ts';
+import { isMovedByUpdate } from '../cluster/waiting-moves.ts';
 import { type Pass, seatsOf } from '../pass.ts';
 import { objectionToNewQuota } from './update-objections.ts';
-import { isMovedByUpdate } from './update-steps.ts';
 
 /**
  * Returns the resources of a slot's next seat. These are the configured ones, unless the members cannot have them

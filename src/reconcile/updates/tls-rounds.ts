@@ -8,7 +8,8 @@ import {
   openDisruption,
   riskToQuorum,
 } from '../cluster/disruption.ts';
-import { isInService } from '../cluster/waiting-moves.ts';
+import { activeStepOf } from '../cluster/waiting-moves.ts';
+import { isInService } from '../in-service.ts';
 import { whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
@@ -46,7 +47,6 @@ import {
   setupOf,
 } from '../tls/setups.ts';
 import { changeSetup, forgetTls } from '../tls/wanted-state.ts';
-import { activeStepOf } from './update-steps.ts';
 
 /* The `tls` plan restarts the members one at a time, leader last, until all have the wanted setup. */
 

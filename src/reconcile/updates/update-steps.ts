@@ -1,14 +1,15 @@
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Rollout } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
-import { waitsForRoom } from '../cluster/waiting-moves.ts';
-import { abandonSeat } from '../losses.ts';
-import type { Draft, DraftSeat, Pass } from '../pass.ts';
+import { objectionToMove } from '../cluster/maintenance.ts';
+import { activeStepOf, isBeingReplaced, isMovedByUpdate } from '../cluster/waiting-moves.ts';
+import { authenticationObstacle } from '../members/etcd-authentication.ts';
+import type { Membership } from '../members/membership.ts';
+import type { Draft, Pass } from '../pass.ts';
+import { isEveryVoterHealthy, type Objection } from '../quorum.ts';
 import { differenceOf } from './update-target.ts';
 
 /* A step of a rollout restarts a member where it is, or moves it. Only a move needs room (rule H13). */
-
-const MOVE_REASON = 'the member cannot be updated in place on ';
 
 type Step = NonNullable<Draft<Rollout>['step']>;
 
@@ -34,15 +35,6 @@ export function gainsByRestart(seat: Seat, rollout: Rollout): boolean {
   return seat.storage === 'persistent' && lacksWhatFits(seat, rollout);
 }
 
-export function moveForUpdate(seat: DraftSeat): void {
-  abandonSeat(seat, { cause: 'moved', message: MOVE_REASON + seat.hostname });
-}
-
-/** An operator's `pod replace` has the same cause, and a rollout must not take that back. */
-export function isMovedByUpdate({ lost }: Seat): boolean {
-  return lost?.cause === 'moved' && lost.message.startsWith(MOVE_REASON);
-}
-
 /** Finds a member that has failed or has maintenance ahead. It needs an agent more urgently than an update does. */
 export function nextToLeave({ record, seen }: Pass): Seat | undefined {
   const mustLeave = (seat: Seat): boolean =>
@@ -50,36 +42,18 @@ export function nextToLeave({ record, seen }: Pass): Seat | undefined {
   return record.seats.find((seat) => record.epoch.voters?.includes(seat.id) === true && mustLeave(seat));
 }
 
-/** A move that has just begun gets a few seconds to find room, before it counts as waiting for that. */
-export function delayNextStep({ record: { rollout } }: Pass): void {
-  if (rollout !== null) rollout.steadyMs = 0;
-}
-
-/** Returns the rollout's step, unless it is a move that waits for room. Such a step disturbs nothing. */
-export function activeStepOf(record: ClusterRecord): Rollout['step'] {
-  const step = record.rollout?.step ?? null;
-  const seat = record.seats.find(({ id }) => id === step?.seat);
-  return seat !== undefined && isMovedByUpdate(seat) && waitsForRoom(record, seat) ? null : step;
-}
-
-/** Fails the rollout at an alarm that was raised after its step had changed something. */
-export function stopAtAlarm({ record, seen }: Pass, rollout: Draft<Rollout>): void {
-  const { step, target } = rollout;
-  if (step === null) return;
-
+/** Returns why the rollout must stop, if an alarm was raised after its step had changed something. */
+export function failureByAlarm({ record }: Pass, step: Step, { target }: Rollout): string | null {
   const raised = alarmsIn(record).filter((alarm) => step.alarms?.includes(alarm) !== true);
   noteAlarms(record, step);
 
   const isPending = record.disruption?.kind === 'update' && !record.disruption.begun;
-  if (isPending || activeStepOf(record) === null) return;
+  if (isPending || activeStepOf(record) === null) return null;
 
   // A full database needs the rest of a rollout that raises the quota.
   const raisesQuota = record.seats.some(({ pinned }) => pinned.etcd.quotaBytes < target.etcd.quotaBytes);
   const alarm = raised.find((name) => name !== 'NOSPACE' || !raisesQuota);
-  if (alarm === undefined) return;
-
-  const message = `etcd raised the alarm ${alarm} during the update of this member`;
-  rollout.failed ??= { slot: step.slot, message, atMs: seen.wallMs };
+  return alarm === undefined ? null : `etcd raised the alarm ${alarm} during the update of this member`;
 }
 
 /** The record remembers an alarm also while no member answers. */
@@ -94,4 +68,27 @@ function noteAlarms(record: ClusterRecord, step: Step): void {
   const alarms = alarmsIn(record);
   if (alarms.length > 0) step.alarms = alarms;
   else delete step.alarms;
+}
+
+export function obstacleToMove(pass: Pass, membership: Membership | null): Objection {
+  const obstacle = authenticationObstacle(pass) ?? (membership && objectionToMove(pass, membership));
+  const leaving = nextToLeave(pass);
+  return (
+    obstacle ?? (leaving === undefined ? null : `${leaving.slot} has to leave ${leaving.hostname} first`)
+  );
+}
+
+/** Whether all members are healthy, and no change is in progress. A move or a scale-up may be waiting for room. */
+export function isClusterHealthy(pass: Pass, membership: Membership | null): boolean {
+  const { intent, disruption, seats, size } = pass.record;
+  if (membership === null || intent !== null || disruption !== null) return false;
+  const { voters } = membership.set;
+  const kept = seats.filter(({ lost }) => lost === null);
+  return (
+    !seats.some(({ slot }) => isBeingReplaced(pass.record, slot)) &&
+    kept.every(({ taskEnd, paused }) => taskEnd === null && paused === null) &&
+    voters.size >= Math.min(size, new Set(seats.map(({ slot }) => slot)).size) &&
+    membership.members.length === voters.size &&
+    isEveryVoterHealthy(membership.set)
+  );
 }

@@ -2,11 +2,11 @@ import { describeArtifact, isSameArtifact } from '../../protocol/artifact-pin.ts
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Rollout, Target } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
-import { waitsForRoom } from '../cluster/waiting-moves.ts';
+import { waitsForRoom } from '../in-service.ts';
 import type { Spec } from '../observation.ts';
 import { type Pass, slotsOf, viewOf } from '../pass.ts';
 import { isSameOptions } from '../versions/artifacts.ts';
-import { optionsOn } from './quotas.ts';
+import { optionsOn } from '../versions/seat-options.ts';
 
 /* Compares seats with the configured tarball, etcd options and resources. */
 

@@ -14,8 +14,8 @@ import type { Pinned } from '../decision.ts';
 import { lacksArtifact } from '../members/failing-launches.ts';
 import { clusterVersionOf } from '../members/membership.ts';
 import { type Draft, type DraftSeat, freshStatus, type Pass, seatsOf } from '../pass.ts';
-import { optionsOn } from '../updates/quotas.ts';
 import { changesMinor, objectionToVersion } from './etcd-upgrades.ts';
+import { optionsOn } from './seat-options.ts';
 import { needsFullBackup, objectionToSubstitute } from './upgrade-backup.ts';
 
 /* Each task runs the version recorded for its seat, so upgrading the scheduler does not upgrade the members. */
