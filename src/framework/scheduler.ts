@@ -24,6 +24,7 @@ import { timesOf } from '../reconcile/clocks.ts';
 import type { CommandAnswer } from '../reconcile/command-answers.ts';
 import type { OperatorCommand } from '../reconcile/commands.ts';
 import { tlsOfLostEpoch } from './adoption/archived-epoch.ts';
+import type { Admission } from './adoption/first-start.ts';
 import { createFirstStartCheck } from './adoption/first-start-check.ts';
 import type { OldClusterPorts } from './adoption/old-cluster.ts';
 import type { ArchiveAccess } from './archiving/archive-access.ts';
@@ -49,7 +50,7 @@ import { createRecoveryWork, type RecoveryWork } from './recovery/recovery-work.
 import { createReportKeeper } from './recovery/report-keeper.ts';
 import { createTickets, type Tickets } from './recovery/tickets.ts';
 import { createPass, type PassParts } from './run-pass.ts';
-import { type Admission, takeOver } from './take-over.ts';
+import { takeOver } from './take-over.ts';
 import { createAuthorityKeeper, whileSeeking } from './tls/authority-keeper.ts';
 import { type ClientCertificates, createClientCertificates } from './tls/client-certificates.ts';
 import { createDeliveries } from './tls/deliveries.ts';

@@ -9,6 +9,7 @@ import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import { refuseFrozen } from './adoption/frozen-options.ts';
 import { type InitialDataPorts, startFromArchive, withInitialSnapshot } from './adoption/initial-data.ts';
 import { checkStored } from './adoption/interrupted-cut-over.ts';
+import { isUnconfirmed } from './adoption/seats-found-in-offers.ts';
 import type { Archiving } from './archiving/archiving.ts';
 import type { SchedulerConfig } from './config.ts';
 import type { RecordKeeper } from './record-keeper.ts';
@@ -16,17 +17,9 @@ import { SchedulerError } from './scheduler-error.ts';
 import type { UninstallMemory } from './uninstall-memory.ts';
 import type { Monitor } from './view/monitor.ts';
 
-/** Refuses to create what the operator has not made the choices for (rule D1). */
-export interface Admission {
-  assertNewCluster(): void;
-  /** For an existing cluster that has had no archive so far. */
-  assertFirstArchive(): Promise<void>;
-}
-
 export interface TakeOverInput {
   readonly config: SchedulerConfig;
-  readonly ports: FirstStartPorts &
-    InitialDataPorts & { readonly store: StateStore; readonly admission?: Admission };
+  readonly ports: FirstStartPorts & InitialDataPorts & { readonly store: StateStore };
   readonly log: Logger;
   readonly keeper: RecordKeeper;
   readonly uninstallMemory: Pick<UninstallMemory, 'isRestart' | 'forget'>;
@@ -92,6 +85,13 @@ async function startOf(
   await refuseFrozen(stored, { config, store: ports.store, log });
   const instead = await checkStored(input, stored, signal);
   if (instead !== null) return { ...instead, reason: 'the stored cluster record is out of date' };
+  if (
+    config.bootstrap === 'new' &&
+    config.uninstall === null &&
+    isUnconfirmed(stored) &&
+    !isUninstalling(stored)
+  )
+    ports.admission?.assertNewCluster();
   if (stored.archive == null && stored.epoch.phase === 'formed' && config.uninstall === null)
     await ports.admission?.assertFirstArchive();
   const isGivingUp = stored.epoch.phase === 'adopting' && config.bootstrap === 'restore';
@@ -107,7 +107,8 @@ async function startOf(
 function admitted(found: FirstStart, { config, ports }: TakeOverInput): FirstStart {
   if (found.isEmpty !== true || config.bootstrap === 'adopt') return found;
 
-  ports.admission?.assertNewCluster();
+  // The offers may yet show a cluster to adopt, so the first start's check asks later.
+  if (found.isUnchecked !== true) ports.admission?.assertNewCluster();
   if (config.spec.tls?.isAbsent !== true) return found;
 
   return { ...found, record: { ...found.record, tls: newTlsRecord(false) } };

@@ -1,7 +1,6 @@
-import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
-import { link, open, rename, unlink, writeFile } from 'node:fs/promises';
-import { dirname, resolve } from 'node:path';
+import { open, rename, writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
 
 /** The suffix of temporary files. A crash may leave a partially written temporary file behind. */
 export const DRAFT_SUFFIX = '.new';
@@ -41,16 +40,4 @@ export async function syncDirectory(path: string): Promise<void> {
   } finally {
     await directory.close();
   }
-}
-
-/** Creates a file atomically, so that readers never see a part of it. Rejects with EEXIST if the file exists. */
-export async function createFile(file: string, text: string): Promise<void> {
-  const draft = `${file}.${randomUUID()}`;
-  try {
-    await writeSynced(draft, 'wx', text);
-    await link(draft, file);
-  } finally {
-    await unlink(draft).catch(() => undefined);
-  }
-  await syncDirectory(dirname(resolve(file)));
 }

@@ -100,8 +100,7 @@ export const SCHEDULER_PROBLEMS = {
   'open-by-default': row('warning', 'data', 'Warning', {
     meaning:
       'The cluster or its archive is open in a way that [a new one must choose](security.md#what-a-new-cluster-needs), and no option says so.',
-    remedy:
-      'Close it. Outside DC/OS, you can accept it instead, with --tls=off, --archive-key-file=none or --user=root.',
+    remedy: 'Close it, or type the unsafe choice, as docs/security.md lists them.',
     next: { advice: 'To see the backups:', command: 'backup status' },
   }),
   'option-mistaken': row('warning', 'service', 'Warning', {

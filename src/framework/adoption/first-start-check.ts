@@ -64,6 +64,8 @@ export function createFirstStartCheck(input: FirstStartInput, onChange: () => vo
     },
     check: ({ view, record, foreign, signal }) => {
       if (isUnconfirmed(record) && !isUninstalling(record)) refuseOldMesos(view.master?.version);
+      const isNew = !isConfirmed && isUnconfirmed(record) && !isUninstalling(record);
+      if (isNew && visibility === 'clear') ports.admission?.assertNewCluster();
       if (record.epoch.phase === 'adopting' || visibility === 'clear') isConfirmed = true;
       if (isConfirmed || !view.subscribed || isUninstalling(record)) return Number.POSITIVE_INFINITY;
       const [otherOwner] = foreign;

@@ -28,12 +28,23 @@ export interface FirstStart {
   readonly text: string;
   /** Whether Mesos is known to hold no data of the cluster, so that the record would lead to an empty cluster. */
   readonly isEmpty?: boolean;
+  /** Whether the master has refused to tell, so that {@link isEmpty} is only assumed. */
+  readonly isUnchecked?: boolean;
   /** Whether Mesos may hold members, of which none has shown a quorum. */
   readonly isDown?: boolean;
 }
 
+/** Refuses to create what the operator has not made the choices for (rule D1). */
+export interface Admission {
+  assertNewCluster(): void;
+  /** For an existing cluster that has had no archive so far. */
+  assertFirstArchive(): Promise<void>;
+}
+
 export type OnWait = Monitor['onStartWait'];
-export type FirstStartPorts = OperatorClientOptions & AdoptionPorts & OldClusterPorts;
+export type FirstStartPorts = OperatorClientOptions &
+  AdoptionPorts &
+  OldClusterPorts & { readonly admission?: Admission };
 export interface FirstStartInput {
   readonly config: SchedulerConfig;
   readonly ports: FirstStartPorts;
@@ -73,7 +84,7 @@ export async function firstStart(input: FirstStartInput, signal: AbortSignal): P
   if (findings === null) {
     const text =
       'not authorized to query the Mesos master, so checking offers for signs of an existing cluster';
-    return fresh(null, text);
+    return { ...fresh(null, text), isUnchecked: true };
   }
   rejectRival(findings, config);
   if (findings.seats.length === 0) {

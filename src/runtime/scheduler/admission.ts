@@ -1,5 +1,5 @@
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { Admission } from '../../framework/take-over.ts';
+import type { Admission } from '../../framework/adoption/first-start.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import {
   assertNothingUnchosen,
