@@ -1,12 +1,22 @@
 import { spawn } from 'node:child_process';
-import { mkdtempSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdtempSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { OPEN_BY_DEFAULT, releasedProgram } from '../compatibility/released-program.ts';
 import { lacksZooKeeper, skipUnless } from '../needs.ts';
 import { freePorts, until } from '../wait.ts';
 import { startZooKeeper } from '../zookeeper-server.ts';
-import { failed, onSystemd, openSite, type Site, SOCKET, succeeded, WAIT_MS_MAX } from './site.ts';
+import { onDcos, onMarathon } from './app-platforms.ts';
+import {
+  failed,
+  installBuild,
+  onSystemd,
+  openSite,
+  type Site,
+  SOCKET,
+  succeeded,
+  WAIT_MS_MAX,
+} from './site.ts';
 import { startWriter } from './writer.ts';
 
 /* Clusters that release 0.9 has created without a directory. */
@@ -144,3 +154,79 @@ test('a bare cluster in ZooKeeper gets a login and backups, and a move gives it 
   expect(succeeded(await start('', 'next'))).not.toContain('could read the order key');
   failed(await attempt('cmp etcd/order-key.pem next/order-key.pem'));
 });
+
+const zooKeeperOf = ({ platform }: Site): string => /zk:\S+/.exec(platform.initFlags)?.[0] ?? '';
+
+/** @returns the flags with which `init` finds the service */
+async function installPackage(site: Site, release: string): Promise<string> {
+  const files = join(dirname(release), '../scripts/package/universe-files.ts');
+  const print = `import('${files}').then((it) => console.log(it.repositoryFile(it.EXAMPLE_DOWNLOADS)))`;
+  const options = {
+    node: { mem: 768, cpus: 0.5, disk: 1024 },
+    mesos: { master: site.master() },
+    scheduler: { zk: zooKeeperOf(site) },
+  };
+  writeFileSync(join(site.home, 'bare.json'), JSON.stringify(options));
+
+  await site.run(`mv repo.json next.json; node -e "${print}" >repo.json
+    dcos package install etcd --yes --options=bare.json; mv next.json repo.json`);
+  return '--run-with dcos --adopt';
+}
+
+async function installApp(site: Site): Promise<string> {
+  const { startFlags } = site.platform;
+  const app = {
+    id: '/etcd-mesos-etcd',
+    user: 'nobody',
+    instances: 1,
+    args: ['scheduler', '--mem=768', '--cpus', '0.5', '--disk=1024'],
+    env: {
+      MESOS_MASTER: site.master(),
+      ETCD_MESOS_ZK_FRAMEWORK_PERSIST: zooKeeperOf(site),
+      ETCD_MESOS_STATE_DIR: 'state',
+      ETCD_MESOS_USER: 'nobody',
+    },
+    container: { type: 'MESOS', docker: { image: 'etcd-mesos:0' }, volumes: [] },
+    constraints: [],
+    upgradeStrategy: { minimumHealthCapacity: 0, maximumOverCapacity: 0 },
+    portDefinitions: [{ port: 0, name: 'api' }],
+    healthChecks: [{ protocol: 'MESOS_HTTP', path: '/v1/liveness', portIndex: 0, gracePeriodSeconds: 900 }],
+  };
+  writeFileSync(join(site.home, 'bare.json'), JSON.stringify(app));
+
+  const url = `${startFlags.replace('--marathon ', '')}v2/apps${app.id}?force=true&partialUpdate=false`;
+  await site.run(`curl -sf -X PUT --data-binary @bare.json '${url}'`);
+  return `--run-with marathon --adopt ${app.id} ${startFlags}`;
+}
+
+test.for([
+  { name: 'DC/OS', open: onDcos, install: installPackage },
+  { name: 'Marathon', open: onMarathon, install: installApp },
+])(
+  'a bare service under $name is upgraded and closed, and loses no write',
+  async ({ open, install }, context) => {
+    const release = await releasedProgram(context, OPEN_BY_DEFAULT);
+    const site = await openSite(context, open, { size: 3 });
+    const { home, run, start, copyAsPrinted, view } = site;
+    installBuild(home, release);
+    const flags = await install(site, release);
+    let url = await startProxy(context, site, [release, 'proxy', `--master=${site.master()}`]);
+    const writer = startWriter(context, site, () => etcdctlAt(url));
+    await writer.expectProgress();
+
+    installBuild(home);
+    const adopted = await run(`etcd-mesos init --config etcd --no-check --archive ${home}/archive ${flags}`);
+    succeeded(await copyAsPrinted(adopted));
+    const started = await run(`AGENTS='a b' etcd-mesos start --config etcd ${site.platform.startFlags}`);
+    expect(started).toContain('could read the order key');
+    expect(started).not.toContain('and this program is');
+    await writer.expectProgress();
+
+    url = await startProxy(context, site, [join(home, 'dist/etcd-mesos.js'), 'proxy', '--config=etcd/proxy']);
+    await run(nextCommandIn(started));
+    await expectClosed(site);
+    await writer.expectProgress();
+    expect(succeeded(await start())).toContain('No restart');
+    expect((await view()).archive?.lastVerification).toBeTruthy();
+  },
+);

@@ -60,7 +60,7 @@ async function startAgents(context: TestContext, home: string, id: string) {
       TMPDIR: own,
       ETCD_MESOS_ARTIFACT_IMAGE: '',
       // Each site has an empty ZooKeeper.
-      ETCD_MESOS_ZK_FRAMEWORK_PERSIST: `${app.env['ETCD_MESOS_ZK_FRAMEWORK_PERSIST']}-${sites}`,
+      ETCD_MESOS_ZK_FRAMEWORK_PERSIST: `${app.env['ETCD_MESOS_ZK_FRAMEWORK_PERSIST']}${'-next'.repeat(sites)}`,
     };
     const words = ['etcd-mesos', ...app.args, `--port=${port}`, '--listen=127.0.0.1', '--artifact=checkout'];
     const child = spawn('env', [...enter, ...AS_USER, app.user, 'env', '-C', sandbox, ...words], {
@@ -169,7 +169,10 @@ export const onDcos: OpenPlatform<TestPlatform> = async (context, home) => {
   });
   const firstTask = (): string | number => {
     const [task] = apps.running('/etcd');
-    return task === undefined ? 404 : `https://${task.host}:${task.ports[0]}`;
+    if (task === undefined) return 404;
+
+    const { labels } = Object(apps.answer('/v2/apps/etcd')).app;
+    return `${labels.DCOS_SERVICE_SCHEME}://${task.host}:${task.ports[0]}`;
   };
   const router = await startAdminRouter('etcd', firstTask, cosmos.url, apps.answer);
   context.onTestFinished(async () => await router.close());

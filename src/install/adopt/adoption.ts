@@ -58,7 +58,7 @@ export async function prepareAdoption(
     throw cannotAdopt(service.name, 'it is being uninstalled', 'For a new cluster, leave out --adopt.');
 
   const wasKeyReadable = before.orderKeyFile === null && before.zkAuthFile === null;
-  const { archive, ...withoutArchive } = own;
+  const { archive, archiveKeyFile, ...withoutArchive } = own;
   const hasArchive = before.archive !== null;
   // `scale` changes the size without the option.
   const kept = {

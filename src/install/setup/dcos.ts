@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
+import { isDeclined, NONE } from '../../protocol/options/declined.ts';
 import { isBucket, isValues, type Values } from '../../protocol/options/directory-options.ts';
 import { contradiction } from '../../protocol/options/option-reading.ts';
 import { OptionsError } from '../../protocol/options/option-sources.ts';
@@ -53,6 +54,12 @@ export async function packageOptionsOf(setup: Setup, stored: Values): Promise<Va
   let result = stored;
   for (const [at, key] of OPTION_KEYS.entries()) {
     const [value, file, flag] = [setup.given[key], setup.files[key], `--${optionSpec(key).name}`];
+    // The package would take the word for the name of a file.
+    if (isDeclined(key, value))
+      throw new OptionsError([
+        contradiction(flag, `the DC/OS package has no ${flag}=${NONE}`, 'Remove this option.'),
+      ]);
+
     const secret = file !== undefined && usesStore(stored) ? secretOf(setup, file) : file;
     const [section = '', name] = (packageKeys[at] ?? '').split('.');
     const setting = value == null ? undefined : (secret ?? packageValueOf(key, value));

@@ -5,6 +5,7 @@ import { hasCode } from '../../base/errors.ts';
 import { command, sentences } from '../../base/message.ts';
 import { syncDirectory, writeSynced } from '../../member/durable-file.ts';
 import { MARATHON_FILE } from '../../protocol/marathon-file.ts';
+import { isDeclined } from '../../protocol/options/declined.ts';
 import {
   ADMIN_TOKEN_FILE,
   anchoredAt,
@@ -175,6 +176,8 @@ async function secretsAndOptions(
     (one) => optionSpec(one).name.endsWith('-file') && !NOT_COPIED.includes(one),
   )) {
     const [{ name: option }, given] = [optionSpec(key), chosen[key]];
+    if (isDeclined(key, given)) continue;
+
     const [name = option.replace(/-file$/, ''), fresh] = made[key] ?? [];
     const isInline = typeof given === 'string' && optionSpec(key).kind.isSecret?.(given) === true;
     const text =

@@ -42,11 +42,18 @@ export function whyAnotherCluster({
   return shape === shapeOf(wanted.options) ? null : `no scheduler answers, and it has ${shape}`;
 }
 
-export function anotherCluster(name: string, why: string, mayBeBare = false): SetupError {
+/** What helps if the service is the operator's own after all. Empty for one that names another order key. */
+export function adviceIfBare({ wanted, service, sighting }: Observation): string {
+  if (service.installed?.fingerprint !== null) return '';
+  if (wanted.adoption === undefined || sighting.state === 'answers') return `${ADOPTION_ADVICE}\n`;
+  return 'If it is the adopted service, repeat your command once its scheduler answers.\n';
+}
+
+export function anotherCluster(name: string, why: string, advice = ''): SetupError {
   return new SetupError('other-cluster', `${name} seems to belong to another cluster: ${why}`, {
     hint:
       'Nothing was changed. Use that cluster’s directory, or run init with another --framework-name.\n' +
-      (mayBeBare ? `${ADOPTION_ADVICE}\n` : '') +
+      advice +
       'To give the service this directory all the same, add --replace-service. That may cost the other cluster its members.',
   });
 }

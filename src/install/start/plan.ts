@@ -12,7 +12,7 @@ import { mustNotReturn } from './classify-change.ts';
 import { switchProblems } from './closing.ts';
 import { hasChangedFile } from './differences.ts';
 import { backupsInTheWay, beginsAfterUninstall, WAYS_PAST_BACKUPS } from './old-backups.ts';
-import { anotherCluster, isIntruder, twinError, whyAnotherCluster } from './ownership.ts';
+import { adviceIfBare, anotherCluster, isIntruder, twinError, whyAnotherCluster } from './ownership.ts';
 import { withFallback } from './plan-fallback.ts';
 import type {
   Answer,
@@ -69,7 +69,7 @@ export function planScheduler(seen: Observation, consent: Consent): Plan | Setup
   const whyForeign = whyAnotherCluster(seen);
   if (service.twin !== undefined && !consent.replacesOther) return twinError(service.name, service.twin);
   if (whyForeign !== null && !consent.replacesOther && !isIntruder(seen))
-    return anotherCluster(service.name, whyForeign, service.installed?.fingerprint === null);
+    return anotherCluster(service.name, whyForeign, adviceIfBare(seen));
   const problems = [
     ...service.problems,
     ...newMistakes(seen),

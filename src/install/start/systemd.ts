@@ -19,7 +19,7 @@ import { SILENT } from '../check/check-master.ts';
 import { localUrlOf } from '../setup/command-defaults.ts';
 import { movedTo, type Setup } from '../setup/setup.ts';
 import { homeOf, schedulerUnitOf, type Unit } from '../setup/systemd.ts';
-import { takeoverProblems } from './bare-scheduler.ts';
+import { inspectTakeover } from './bare-scheduler.ts';
 import { directScheduler } from './direct-scheduler.ts';
 import { installedOptionsOf } from './installed-options.ts';
 import { observeFolder, planFolder } from './locations.ts';
@@ -159,6 +159,7 @@ async function inspect(wanted: Wanted, unit: Unit, waiter: Waiter): Promise<Sche
     },
     waiter,
   );
+  const takeover = installed === null ? await inspectTakeover(wanted, waiter) : { problems: [], prepare: [] };
   const folders = [ofState, ...ofLocations];
   return {
     ...service,
@@ -169,7 +170,7 @@ async function inspect(wanted: Wanted, unit: Unit, waiter: Waiter): Promise<Sche
     absentLocations: pathsTo('miss'),
     problems: [
       ...service.problems,
-      ...(installed === null ? await takeoverProblems(wanted, waiter) : []),
+      ...takeover.problems,
       ...(former === null ? [] : await tryChanges(former, wanted, service, waiter)),
     ],
     notes: [
@@ -183,6 +184,7 @@ async function inspect(wanted: Wanted, unit: Unit, waiter: Waiter): Promise<Sche
     prepare: [
       ...when(pathsTo('take').length > 0, watchStep(options, pathsTo('take'), waiter)),
       ...account.create,
+      ...takeover.prepare,
       ...folders.flatMap((folder) => ('words' in folder ? [commandStep(...folder.words)] : [])),
       ...service.prepare,
     ],

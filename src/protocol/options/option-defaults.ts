@@ -4,10 +4,13 @@ import type { Declined } from './declined.ts';
 import { defaultQuotaBytes } from './disk-and-memory.ts';
 import type { GivenOptions, SchedulerOptions } from './options.ts';
 
+/** Has a state directory for each cluster. */
+export const STATE_FOLDERS = '/var/lib/etcd-mesos';
+
 /** Fills in the defaults that depend on other options. */
 export function withDefaults(given: GivenOptions & Declined): SchedulerOptions {
   const folded = flattenFrameworkName(given.frameworkName ?? 'etcd');
-  const stateDir = given.stateDir ?? `/var/lib/etcd-mesos/${folded}`;
+  const stateDir = given.stateDir ?? `${STATE_FOLDERS}/${folded}`;
   return {
     ...(given as SchedulerOptions),
     masterUrls: given.masterUrls ?? [],

@@ -60,6 +60,12 @@ function outside(name: string, text: string): string {
 }
 
 describe('a new directory', () => {
+  test('keeps the choice of an archive without a key, unless the DC/OS package would take it for a file', async () => {
+    const argv = [...NEEDED, '--archive-key-file=none'];
+    await expect(init(argv, { runWith: 'dcos' })).rejects.toThrow('has no --archive-key-file=none');
+    expect((await init(argv)).options).toMatchObject({ archiveKeyFile: null, declined: ['archiveKeyFile'] });
+  });
+
   test('is private, and its proxy’s folder has no secret but the proxy’s token', async () => {
     await init();
     for (const file of ['.', ...readdirSync(directory, { recursive: true, encoding: 'utf8' })])

@@ -128,14 +128,14 @@ describe('a bare scheduler', () => {
     expect(plan.mayRevert).toBe(false);
   });
 
-  test.for<[string, Case]>([
-    ['accepts none', {}],
-    ['not the adopted one', { adoption, sighting: answer({}, { cluster: 'reinstalled' }) }],
-    ['no scheduler answers', { adoption, sighting: SILENT }],
-  ])('is refused with “%s”, and with the way to adopt it', ([message, given]) => {
+  test.for<[string, string, Case]>([
+    ['accepts none', 'init --adopt', {}],
+    ['not the adopted one', 'init --adopt', { adoption, sighting: answer({}, { cluster: 'reinstalled' }) }],
+    ['no scheduler answers', 'once its scheduler answers', { adoption, sighting: SILENT }],
+  ])('is refused with “%s”, and the advice “%s”', ([message, advice, given]) => {
     expect(planFor({ ...bare, ...given })).toMatchObject({
       message: expect.stringContaining(message),
-      hint: expect.stringContaining('init --adopt'),
+      hint: expect.stringContaining(advice),
     });
   });
 
