@@ -133,6 +133,19 @@ describe('the slots of an adopted cluster', () => {
     expect(did(world, 'member-remove')).toEqual([]);
   });
 
+  it('get no successors for members that know of their removal', () => {
+    const world = wholeWorld(5);
+    const running = world.record.seats;
+    world.spec = { ...world.spec, size: 3 };
+    world.until(() => world.voters().length === 3);
+    world.record = { ...world.record, seats: running, leaving: [] };
+    forgetSlots(world, 3);
+    for (const seat of running) keepRunning(world, seat);
+    world.until(() => world.record.epoch.voters !== undefined && world.isWhole(), 200, 500);
+
+    expect([world.record.size, did(world, 'place')]).toEqual([3, []]);
+  });
+
   it('leave out the volume of a member that a scale-down has removed', () => {
     const { world, former } = withGap();
     world.agentsGone.clear();

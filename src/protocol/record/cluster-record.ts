@@ -135,7 +135,7 @@ export const recordSchema = z.strictObject({
   slots: slotsSchema.optional(),
   /**
    * The value that `--cluster-size` had when an operator last scaled the cluster manually. The scheduler ignores the
-   * option until its value changes. `null` if the option has not been overridden. Owner: cluster/scaling.ts
+   * option until its value changes. `null` if the option has not been overridden. Owner: cluster/
    */
   sizeOption: z.number().int().min(1).max(7).nullable(),
   /** Set from a change of `size` until every slot has a voter and none is surplus. Owner: cluster/scaling.ts */
