@@ -136,7 +136,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'no-free-host': row('warning', 'data', 'Blocked', {
     meaning: 'Every suitable host has a member.',
-    remedy: sentences`Add an agent, or relax ${option('--placement')}. By default, Mesos offers no agent that has a GPU.`,
+    remedy: sentences`Add an agent, relax ${option('--placement')}, or scale down. By default, Mesos offers no agent that has a GPU.`,
     next: OFFERS,
   }),
   'no-later-window': row('warning', 'data', 'Blocked', {
