@@ -97,6 +97,11 @@ export interface Modules {
   };
   'src/reconcile/seats/running-members.ts': typeof import('../../src/reconcile/seats/running-members.ts');
   'src/reconcile/cluster/scaling.ts': { applySizeOption(pass: Pass, membership: Membership | null): void };
+  'src/reconcile/cluster/slot-choice.ts': typeof import('../../src/reconcile/cluster/slot-choice.ts') & {
+    conditionOf(pass: Pass, membership: Membership, seat: DraftSeat, memberId: string): string;
+    countEqualPairs(): number;
+  };
+  'src/reconcile/cluster/adopted-slots.ts': { sizeFor(pass: Pass, members: number): number };
   'src/reconcile/commands/tls-commands.ts': typeof import('../../src/reconcile/commands/tls-commands.ts');
   'src/reconcile/decision-checks.ts': typeof import('../../src/reconcile/decision-checks.ts');
   'src/reconcile/destruction.ts': {

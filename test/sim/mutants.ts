@@ -7,6 +7,7 @@ import { MOVE_MUTANTS } from './mutants-of-moves.ts';
 import { PLACE_MUTANTS } from './mutants-of-places.ts';
 import { QUOTA_MUTANTS } from './mutants-of-quotas.ts';
 import { SCHEDULER_MUTANTS } from './mutants-of-schedulers.ts';
+import { SLOT_MUTANTS } from './mutants-of-slots.ts';
 import { SPARE_MUTANTS } from './mutants-of-spares.ts';
 import { TLS_MUTANTS } from './mutants-of-tls.ts';
 import { RECOVERY_MUTANTS } from './recovery/mutants.ts';
@@ -370,6 +371,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PLACE_MUTANTS,
   ...EVIDENCE_MUTANTS,
   ...QUOTA_MUTANTS,
+  ...SLOT_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...TLS_MUTANTS,
   ...MOVE_MUTANTS,

@@ -64,6 +64,7 @@ export type DisasterName = (typeof DISASTER_NAMES)[number];
  * `cure` has members that crash until an option changes, and hosts with new addresses. `damage` has members that run with
  * wrong data, and `outvoting` follows the volume of a member that differs from the majority. In `second-site`, a restore
  * elsewhere takes the places of a cluster that is only cut off. `move-in` disturbs a cut-over from a running etcd.
+ * `scale-down` shrinks a cluster with dead members, and goes on with the gap in its names.
  * `follower` runs `backup follow` on an etcd that is restored and emptied.
  * `spares` has free agents with a firewall, a slow link or maintenance.
  * `slow-store` has an archiver whose store hangs, crawls, fills up and fails, and watches what it holds in etcd.
@@ -80,6 +81,7 @@ export const SCENARIO_NAMES = [
   'obstacles',
   'damage',
   'outvoting',
+  'scale-down',
   'second-site',
   'move-in',
   'follower',

@@ -22,6 +22,7 @@ import {
 import { MEMBER_SIZES, OLD_DATA_DISASTERS } from './recovery/old-data-disasters.ts';
 import { loseLaunches, returnAfterLostEpoch, worldOfLostEpoch } from './recovery/returning-disks.ts';
 import { secondSiteScriptOf } from './recovery/second-site.ts';
+import { scaleDownScriptOf } from './scale-down-run.ts';
 import { DISASTER_NAMES, type DisasterName, type ScenarioName } from './scenario-names.ts';
 import { awaitLiveness, formCluster, isHealthy, settle } from './settling.ts';
 import type { SimStorage } from './sim-config.ts';
@@ -192,6 +193,7 @@ function scriptOf(
   if (scenario === 'obstacles') return obstaclesScriptOf(seed, chance);
   if (scenario === 'damage') return damageScriptOf(seed, chance);
   if (scenario === 'outvoting') return outvotingScriptOf(seed, chance);
+  if (scenario === 'scale-down') return scaleDownScriptOf(seed, chance);
   if (scenario === 'launches-lost') return { world: { size: 3, hosts: 3, latencyMs: 1 }, play: loseLaunches };
   if (scenario === 'old-majority-returns')
     return { world: worldOfLostEpoch(seed), play: returnAfterLostEpoch };
