@@ -92,9 +92,9 @@ export async function startTestDcos(
     const { environment, enter, entrypoint } = images.get(app.container.docker.image) ?? image;
     const env = {
       ...environment,
-      // The cluster of another release exists already, and must stay as it is.
-      ...(images.size === 0 && choices),
       ...withZooKeeper(app.env, zooKeeper.address),
+      // The cluster of another release exists already, and must stay as it is.
+      ...(images.size === 0 && Object.fromEntries(choices.filter(([name]) => !app.env[name]))),
       ...taskVariables(app, sandbox, port),
       TMPDIR: await mkdtemp(path.join(directory, 'tmp-')),
     };
@@ -149,16 +149,16 @@ export async function startTestDcos(
 }
 
 /** What a new cluster needs, for an app that lacks the defaults of a site's package. The app's own variables win. */
-async function writeOpenChoices(directory: string): Promise<NodeJS.ProcessEnv> {
+async function writeOpenChoices(directory: string): Promise<readonly (readonly [string, string])[]> {
   await writeFiles(directory, { 'zk.auth': 'etcd:secret\n' });
   await writeFile(path.join(directory, 'order-key.pem'), createOrderKey().pem, { mode: 0o600 });
-  return {
+  return Object.entries({
     ETCD_MESOS_TLS: 'off',
     ETCD_MESOS_ARCHIVE: 'none',
     ETCD_MESOS_ARCHIVE_KEY_FILE: 'none',
     ETCD_MESOS_ZK_AUTH_FILE: path.join(directory, 'zk.auth'),
     ETCD_MESOS_ORDER_KEY_FILE: path.join(directory, 'order-key.pem'),
-  };
+  });
 }
 
 /** Like the real router, this one uses the first running task of the app `etcd`, healthy or not. */
