@@ -285,7 +285,7 @@ test('if only an upgraded member survives, the members that join later get its v
   expect(world.record.seats.map(({ pinned }) => pinned.artifact)).toEqual(Array(3).fill(pinOf('3.6.18')));
 });
 
-test('a surplus member founds the epoch if no agent has room, and the scale-down continues later', () => {
+test('a surplus member founds the epoch if no agent has room, and then stays in place of an empty slot', () => {
   const world = new RecoveryWorld({ size: 5 });
   world.tell({ kind: 'scale', size: 3, by: 'an operator' });
   world.offersFit = false;
@@ -294,7 +294,7 @@ test('a surplus member founds the epoch if no agent has room, and the scale-down
   expect(world.report?.result?.founders).toEqual(['etcd-3']);
   world.offersFit = true;
   world.until(() => world.isWhole(), 300, 1_000);
-  expect(world.record.seats.map(({ slot }) => slot).toSorted()).toEqual(['etcd-0', 'etcd-1', 'etcd-2']);
+  expect(world.record.seats.map(({ slot }) => slot).toSorted()).toEqual(['etcd-0', 'etcd-1', 'etcd-3']);
 });
 
 test('the loss bound includes a long time in which only Mesos could reach the members', () => {
