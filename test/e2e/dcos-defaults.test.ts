@@ -8,6 +8,7 @@ import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
 import { CONTROL_PLANE_SCRIPT } from '../../scripts/package/kubernetes-files.ts';
 import { createLedger } from '../../src/drills/ledger.ts';
 import type { KvClient } from '../../src/etcd/port.ts';
+import { createOrderKey } from '../../src/protocol/signature.ts';
 import { renderApp } from '../package/cosmos.ts';
 import { awaitMembers, startTestDcos, type TestDcos, WAIT_MS_MAX } from '../package/start/test-dcos.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
@@ -77,7 +78,7 @@ async function startKubernetesApp(context: TestContext, dcos: TestDcos): Promise
   }
   await mkdir(join(sandbox, 'secrets'));
   for (const { containerPath } of app.container.volumes) {
-    await writeFile(join(sandbox, containerPath), '-----BEGIN KEY-----\n');
+    await writeFile(join(sandbox, containerPath), createOrderKey().pem);
   }
   const [clientPort, statusPort] = await freePorts(2);
   const env = {
