@@ -13,7 +13,7 @@ import {
 } from '../../runtime/http/marathon.ts';
 import { createSchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { followLaunches, type LaunchAdvice } from './app-launches.ts';
-import type { Answer, Platform, Sighting, Step } from './platform.ts';
+import type { Answer, Platform, Sighting, Silence, Step } from './platform.ts';
 import { when } from './steps.ts';
 
 /*
@@ -70,6 +70,8 @@ export function watchApp(access: AppAccess, clock: Clock): AppWatch {
     }
 
     const failure = launches.failureIn(app, { old, answers: sighting.state === 'answers', nowMs });
+    if (sighting.state === 'silent' && failure === null && old.length === 0)
+      return await withDeadTasks(sighting, running, unreachable, access);
     if (sighting.state !== 'answers') return failure ?? sighting;
 
     // A scheduler answers for a moment before it exits over its state.
@@ -78,7 +80,9 @@ export function watchApp(access: AppAccess, clock: Clock): AppWatch {
 
     const answer = await withTasks(sighting, app, unreachable);
     const silent = running.filter(({ host }) => unreachable.has(host));
-    return silent.length === 0 ? answer : { ...answer, restartRisk: describeRestartRisk(silent, access) };
+    return silent.length === 0
+      ? answer
+      : { ...answer, restartRisk: describeRestartRisk('standby', silent, access) };
   };
   return {
     look: () =>
@@ -115,17 +119,36 @@ function timeReads<T>(read: () => Promise<T>, clock: Clock): { read(): Promise<T
   };
 }
 
-function describeRestartRisk(silent: readonly MarathonTask[], { wipeCommand }: AppAccess): string {
+/** The Admin Router may have chosen the task of a dead host, beside a scheduler that works. */
+async function withDeadTasks(
+  sighting: Silence,
+  running: readonly MarathonTask[],
+  unreachable: Map<string, string>,
+  access: AppAccess,
+): Promise<Sighting> {
+  if (running.length < 2) return sighting;
+
+  await Promise.all(running.map((task) => askTask(task, unreachable)));
+  const silent = running.filter(({ host }) => unreachable.has(host));
+  if (silent.length === 0) return sighting;
+
+  return { ...sighting, restartRisk: describeRestartRisk('task', silent, access) };
+}
+
+function describeRestartRisk(
+  role: 'standby' | 'task',
+  silent: readonly MarathonTask[],
+  { wipeCommand }: AppAccess,
+): string {
   const hosts = silent.map(({ host }) => host).join(' and ');
   return [
-    `The standby on ${hosts} does not answer from here. If its host is down, this restart may leave the cluster without a scheduler, and so without backups and repairs.`,
+    `The ${role} on ${hosts} does not answer from here. If its host is down, this restart may leave the cluster without a scheduler, and so without backups and repairs.`,
     deadHostAdvice(silent, wipeCommand),
   ].join('\n');
 }
 
 const livenessSchema = z.object({ files: namedFilesSchema.optional() });
 
-/** @param unreachable the hosts that have timed out, with the cause. From outside the cluster's network, all do. */
 async function withTasks(
   answer: Answer,
   app: MarathonApp,
@@ -145,21 +168,27 @@ async function withTasks(
     ),
   ];
   for (const task of standbys) {
-    let cause = unreachable.get(task.host);
-    try {
-      if (cause === undefined) {
-        const { files = {} } = await createSchedulerClient(taskUrlOf(task)).read(
-          '/v1/liveness',
-          livenessSchema,
-        );
-        tasks.set(task.host, files);
-      }
-    } catch (error) {
-      cause = describeError(error);
-      if (!cause.includes('ECONNREFUSED')) unreachable.set(task.host, cause);
-    }
-    if (cause !== undefined)
-      notes.push(`The files of the standby on ${task.host} were not compared: ${cause}`);
+    const reply = await askTask(task, unreachable);
+    if ('files' in reply) tasks.set(task.host, reply.files);
+    else notes.push(`The files of the standby on ${task.host} were not compared: ${reply.cause}`);
   }
   return { ...answer, tasks, notes };
+}
+
+/** @param unreachable the hosts that have timed out, with the cause. From outside the cluster's network, all do. */
+async function askTask(
+  task: MarathonTask,
+  unreachable: Map<string, string>,
+): Promise<{ readonly files: NamedFiles } | { readonly cause: string }> {
+  const known = unreachable.get(task.host);
+  if (known !== undefined) return { cause: known };
+
+  try {
+    const { files = {} } = await createSchedulerClient(taskUrlOf(task)).read('/v1/liveness', livenessSchema);
+    return { files };
+  } catch (error) {
+    const cause = describeError(error);
+    if (!cause.includes('ECONNREFUSED')) unreachable.set(task.host, cause);
+    return { cause };
+  }
 }

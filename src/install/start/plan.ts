@@ -155,11 +155,11 @@ function planOf(service: Service, ofProcess: readonly Difference[], isOrdinary: 
 }
 
 function withRestartNotes(plan: Plan, { sighting, wanted }: Observation): Plan {
-  if (plan.reasons.length === 0 || sighting.state !== 'answers') return plan;
+  if (plan.reasons.length === 0) return plan;
 
   const notes = [...plan.service.notes];
-  if (sighting.restartRisk !== undefined) notes.push(sighting.restartRisk);
-  if (beginsAfterUninstall(wanted, sighting))
+  if ('restartRisk' in sighting && sighting.restartRisk !== undefined) notes.push(sighting.restartRisk);
+  if (sighting.state === 'answers' && beginsAfterUninstall(wanted, sighting))
     notes.push(
       `No backups were seen from here, but a new cluster needs empty backup locations.\n${WAYS_PAST_BACKUPS}`,
     );

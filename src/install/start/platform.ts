@@ -148,10 +148,15 @@ export interface Answer {
   readonly restartRisk?: string;
 }
 
+/** It runs or is being started, and no scheduler with the installed values answers. */
+export interface Silence extends Pick<Answer, 'restartRisk'> {
+  readonly state: 'silent';
+  readonly why: string;
+}
+
 export type Sighting =
   | Answer
   | { readonly state: 'stopped' }
-  /** It runs or is being started, and no scheduler with the installed values answers. */
-  | { readonly state: 'silent'; readonly why: string }
+  | Silence
   /** @param isFinal whether it is useless to wait for the platform's next try */
   | { readonly state: 'failed'; readonly exit: Exit; readonly isFinal: boolean };

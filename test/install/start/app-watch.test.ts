@@ -1,4 +1,7 @@
-import { expect, test } from 'vitest';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, onTestFinished, test } from 'vitest';
 import { MINUTE_MS } from '../../../src/base/duration.ts';
 import { watchApp } from '../../../src/install/start/app-watch.ts';
 import type { Sighting } from '../../../src/install/start/platform.ts';
@@ -160,6 +163,24 @@ test('an old task that does not end comes with the way to wipe it', async () => 
   const tasks = [task('old', 'TASK_RUNNING', 'v1')];
   expect(await look({ tasks })).toMatchObject({ why: expect.not.stringContaining('wipe') });
   expect(await look({ tasks }, MINUTE_MS)).toMatchObject({ why: expect.stringContaining('run: wipe old') });
+});
+
+test('a task that cannot be reached is a risk, also if the router has chosen it and nobody answers', async () => {
+  const living = createServer((_, response) => response.end('{}')).listen(0, '127.0.0.1');
+  const dead = createServer(({ socket }) => socket.destroy()).listen(0, '127.0.0.2');
+  await Promise.all([once(living, 'listening'), once(dead, 'listening')]);
+  onTestFinished(() => {
+    for (const server of [living, dead]) server.close();
+  });
+  const tasks = Object.entries({ living, dead }).map(([id, server]) => {
+    const { address, port } = server.address() as AddressInfo;
+    return { ...task(id, 'TASK_RUNNING'), host: address, ports: [port] };
+  });
+
+  const sighting = await (await deploying()).look({ instances: 2, tasks });
+
+  expect(sighting).toMatchObject({ state: 'silent', restartRisk: expect.stringContaining('run: wipe dead') });
+  expect(JSON.stringify(sighting)).not.toContain('wipe living');
 });
 
 test('only running schedulers of the same name are a twin, and a list that cannot be read is reported', async () => {

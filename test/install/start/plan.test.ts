@@ -328,6 +328,11 @@ test.for([
   ]);
 });
 
+test('a restart comes with its risk, also if no scheduler answers', () => {
+  const sighting = { state: 'silent', why: 'no answer', restartRisk: 'wipe it' } as const;
+  expect(planFor({ sighting, ...change('mem') })).toMatchObject({ service: { notes: ['wipe it'] } });
+});
+
 test('a restart beside a silent standby comes with its risk', () => {
   const sighting = { ...answer(), restartRisk: 'wipe it' };
   expect(planFor({ sighting, ...change('mem') })).toMatchObject({ service: { notes: ['wipe it'] } });
