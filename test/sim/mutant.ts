@@ -119,6 +119,8 @@ export interface Modules {
     lossByTimeout(pass: Pass, seat: DraftSeat): DraftSeat['lost'];
   };
   'src/reconcile/members/membership.ts': typeof import('../../src/reconcile/members/membership.ts');
+  'src/reconcile/members/silence.ts': { isSilentTooLong(): boolean; quorumMsOf(): number };
+  'src/reconcile/recovery/waiting.ts': typeof import('../../src/reconcile/recovery/waiting.ts');
   'src/reconcile/members/name-tasks.ts': { stopNameTask(): void };
   'src/reconcile/members/unknown-tasks.ts': typeof import('../../src/reconcile/members/unknown-tasks.ts');
   'src/reconcile/pass.ts': typeof import('../../src/reconcile/pass.ts');

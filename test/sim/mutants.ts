@@ -10,6 +10,7 @@ import { SCHEDULER_MUTANTS } from './mutants-of-schedulers.ts';
 import { SLOT_MUTANTS } from './mutants-of-slots.ts';
 import { SPARE_MUTANTS } from './mutants-of-spares.ts';
 import { TLS_MUTANTS } from './mutants-of-tls.ts';
+import { WAIT_MUTANTS } from './mutants-of-waits.ts';
 import { RECOVERY_MUTANTS } from './recovery/mutants.ts';
 
 /*
@@ -374,6 +375,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SLOT_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...TLS_MUTANTS,
+  ...WAIT_MUTANTS,
   ...MOVE_MUTANTS,
   ...SPARE_MUTANTS,
   ...FOLLOWER_MUTANTS,

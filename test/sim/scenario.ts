@@ -29,6 +29,7 @@ import type { SimStorage } from './sim-config.ts';
 import { sparesScriptOf } from './spares-run.ts';
 import { leaveStrayReservation } from './stray-reservation.ts';
 import { tlsScriptOf } from './tls-run.ts';
+import { waitsScriptOf } from './waits-run.ts';
 import { createWorld, type World, type WorldOptions } from './world.ts';
 
 /** The result of one seeded run. A cluster forms, faults are injected and undone, and the cluster must recover. */
@@ -188,6 +189,7 @@ function scriptOf(
         play({ ...run, disturb: () => inject(run, { lost: 0 }), strike: () => endWithDisaster(run) }),
     };
   }
+  if (scenario === 'waits') return waitsScriptOf(seed, chance);
   if (scenario === 'cure') return cureScriptOf(seed, chance);
   if (scenario === 'spares') return sparesScriptOf(seed);
   if (scenario === 'obstacles') return obstaclesScriptOf(seed, chance);
