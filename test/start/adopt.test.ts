@@ -107,7 +107,7 @@ test('a bare cluster is upgraded, closed and given an archive key, and loses no 
   await run('etcd-mesos backup now --config etcd');
   const restore = `etcd-mesos restore --archive /mnt/far-away --snapshot-file restored.db`;
   expect(failed(await attempt(restore))).toContain('encrypted');
-  await run(`${restore} --archive-key-file etcd/archive.key; grep -q key-0 restored.db`);
+  await run(`${restore} --key-file etcd/archive.key; grep -q key-0 restored.db`);
 });
 
 test('a bare cluster in ZooKeeper gets a login and backups, and a move gives it a new order key', async (context) => {
