@@ -247,3 +247,46 @@ describe('edits', () => {
     expect(await proposed([put(0, 'secrets/shop/db', object('db'))], 1)).toEqual([]);
   });
 });
+
+describe('an encrypted definition that was only written', () => {
+  const definition = (plural: string): string =>
+    `apiextensions.k8s.io/customresourcedefinitions/${plural}.argoproj.io`;
+  const deletionAt = (second: number): Step[] => [
+    put(second, definition('applications'), encrypted('marked')),
+    put(second, definition('applications'), encrypted('in progress')),
+    gone(second, 'argoproj.io/applications/shop/web'),
+    gone(second + 1, definition('applications')),
+  ];
+  const written = (second: number): Step => put(second, definition('appprojects'), encrypted('status'));
+
+  test.for([
+    ['before', [written(0), ...deletionAt(6)], '--to 2 --until 6'],
+    ['during', deletionAt(6).toSpliced(2, 0, written(6)), '--to 1 --until 6'],
+    ['after', [...deletionAt(6), written(9)], '--to 1 --until 5'],
+  ] as const)('%s the deletion of another is no part of it', async ([, steps, period]) => {
+    expect(await textOf(steps)).toContain('2 keys: customresourcedefinition applications.argoproj.io\n');
+    expect(await proposed(steps)).toEqual([
+      `--object customresourcedefinition/applications.argoproj.io ${period} --before-deletion`,
+    ]);
+  });
+
+  const project = 'argoproj.io/appprojects/shop/default';
+  const installed = [create(0, definition('appprojects'), encrypted('new')), written(0)];
+  const established = put(0, definition('appprojects'), encrypted('established'));
+
+  test.for([
+    ['an edit', [written(0)]],
+    ['its installation', [...installed, established, create(1, project, encrypted('new'))]],
+  ] as const)('by %s is not being deleted because one of its objects goes', async ([, steps]) => {
+    const { listed } = await summarise([...steps, gone(20, project)]);
+    expect(listed).toMatchObject([{ roots: [{ object: { key: at(project) } }], underWay: [] }]);
+  });
+
+  test('is being deleted if its status was written too before one of its objects goes', async () => {
+    const restored = create(0, definition('applications'), encrypted('old'));
+    const { listed } = await summarise([restored, ...deletionAt(6).slice(0, -1)]);
+    expect(listed).toMatchObject([
+      { before: 2n, underWay: [{ object: { name: 'applications.argoproj.io' } }] },
+    ]);
+  });
+});

@@ -4,7 +4,7 @@ import { RecentMap } from '../history/recent-map.ts';
 import { retentionOwners } from '../kubernetes/controlled-pods.ts';
 import { isMarked, type KubeObject, objectOf } from '../kubernetes/objects.ts';
 import { isContainer, VOLUMES } from '../kubernetes/types.ts';
-import { HiddenMarks, JUST_BEFORE_MS, type LastWrite } from './hidden-marks.ts';
+import { HiddenMarks, isEstablishing, JUST_BEFORE_MS, type LastWrite } from './hidden-marks.ts';
 import { type GroupedKeys, groupKey, mergeKeys } from './key-groups.ts';
 import { type Birth, isSteady, type Lifetime, Lifetimes } from './lifetimes.ts';
 import { type Mark, Marks, type Start } from './marks.ts';
@@ -121,6 +121,7 @@ export class CauseFinder {
         this.#hiddenMarks.noteChanged(object, findBirth(), event.version, now);
         return null;
       }
+      if (isEstablishing(object, findBirth(), event.version, now)) return null;
       if (this.marks.continueGuess(object, now)) return null;
       return this.marks.add(object, this.marks.attribute(object, now) ?? newStart(keys, now), now);
     }

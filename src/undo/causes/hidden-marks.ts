@@ -2,7 +2,7 @@ import { longestMs } from '../../backup/format/write-time.ts';
 import { type Moment, momentAt } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
-import { CLAIMS, helmReleaseOf, isConfiguration, VOLUMES } from '../kubernetes/types.ts';
+import { CLAIMS, DEFINITIONS, helmReleaseOf, isConfiguration, VOLUMES } from '../kubernetes/types.ts';
 import type { Birth } from './lifetimes.ts';
 
 /*
@@ -15,6 +15,8 @@ export const JUST_BEFORE_MS = 60_000;
 /** Twice the time for which `helm uninstall` waits by default. */
 const HELM_MS = 600_000;
 const EARLIER_MAX = 20;
+/** kube-apiserver accepts the names of a new definition with one write, and establishes it with another. */
+const ESTABLISHED = { version: 3n, withinMs: 2_000 } as const;
 
 /** The last write of a deleted object that cannot be read, or the first of a pod's last writes. */
 export interface LastWrite extends Moment {
@@ -58,6 +60,17 @@ export class HiddenMarks {
   clear(): void {
     this.#writes.clear();
   }
+}
+
+/** The time counts too, because a definition that an undo has put back is established from its first version on. */
+export function isEstablishing(
+  object: ObjectKey,
+  birth: Birth | null,
+  version: bigint,
+  now: Moment,
+): boolean {
+  if (object.resource !== DEFINITIONS || birth === null) return false;
+  return version <= ESTABLISHED.version && longestMs(birth, now) <= ESTABLISHED.withinMs;
 }
 
 function writesJustBefore(last: Write, now: Moment): Moment[] {

@@ -4,6 +4,7 @@ import { RecentMap } from '../history/recent-map.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
 import { fullNameOf, fullNamesOf, isTarget } from '../kubernetes/object-index.ts';
 import { hasOwner, type KubeObject } from '../kubernetes/objects.ts';
+import { DEFINITIONS } from '../kubernetes/types.ts';
 import { JUST_BEFORE_MS } from './hidden-marks.ts';
 import type { GroupedKeys } from './key-groups.ts';
 import type { Lifetime } from './lifetimes.ts';
@@ -36,6 +37,8 @@ export interface Mark {
    * something has happened that follows from a mark.
    */
   evidence: 'read' | 'likely' | 'suspected';
+  /** Set for an encrypted definition until its next write. Kubernetes writes its status before it deletes any object. */
+  awaitsStatus: boolean;
 }
 
 /** Kubernetes deletes a dependent within this time. The pods of a node take the longest. */
@@ -54,7 +57,8 @@ export class Marks {
 
   add(object: KubeObject, start: Start, now: Moment): Mark {
     const evidence = object.isReadable ? 'read' : 'suspected';
-    return this.#put({ object, start, state: 'marked', since: now, evidence });
+    const awaitsStatus = !object.isReadable && object.resource === DEFINITIONS;
+    return this.#put({ object, start, state: 'marked', since: now, evidence, awaitsStatus });
   }
 
   /** Notes a write that shows a mark. Returns whether the object had it before. */
@@ -72,6 +76,7 @@ export class Marks {
     // kube-apiserver never writes the same bytes twice. An undo does, to show that it has removed the mark.
     const isRepeated = mark.object.digest === object.digest;
     mark.object = object;
+    mark.awaitsStatus = false;
     if (isRepeated) stop(mark, now);
     if (isRepeated || mark.evidence !== 'suspected') return true;
 
@@ -100,7 +105,7 @@ export class Marks {
   }
 
   noteDeleted(object: KubeObject, start: Start, now: Moment): void {
-    this.#put({ object, start, state: 'deleted', since: now, evidence: 'read' });
+    this.#put({ object, start, state: 'deleted', since: now, evidence: 'read', awaitsStatus: false });
   }
 
   /** The start of the deletion for which this object itself is marked. */
@@ -185,7 +190,7 @@ function stop(mark: Mark, now: Moment): void {
 /** What follows the deletion of an owner needs no exact times. A guess, or a deletion that was stopped, does. */
 function canCause(mark: Mark, now: WriteTime): boolean {
   const elapsedMs = mark.state === 'deleted' ? shortestMs : longestMs;
-  return isRecent(mark, elapsedMs(mark.since, now));
+  return !mark.awaitsStatus && isRecent(mark, elapsedMs(mark.since, now));
 }
 
 /** Whether a mark of that age can still cause deletions. */

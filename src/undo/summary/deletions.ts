@@ -93,8 +93,9 @@ export class DeletionList {
   #kept = new Set<Run>();
   #dropped = 0;
 
-  noteMarked({ start }: Mark): void {
-    this.#runOf(start);
+  /** A write that is only suspected of being a mark joins a deletion when something follows from it. */
+  noteMarked({ start, evidence }: Mark): void {
+    if (evidence !== 'suspected') this.#runOf(start);
   }
 
   noteDeleted({ start, count, returning, awaited, claim }: Deleted, now: Moment): void {
