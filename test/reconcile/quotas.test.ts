@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { tarballId, writePin } from '../../src/protocol/artifact-pin.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
+import { serializeRecord } from '../../src/protocol/record/stored-record.ts';
 import { decide } from '../../src/reconcile/decide.ts';
 import type { Spec } from '../../src/reconcile/observation.ts';
 import { optionsOn } from '../../src/reconcile/versions/seat-options.ts';
@@ -142,6 +143,7 @@ describe('an alarm', () => {
       pass(world, 1);
       raise(world, alarm);
       pass(world, 5);
+      expect(serializeRecord(world.record)).toContain('"schemaVersion":11');
       world.alarms = [];
       pass(world, 60);
       expect(blockedBy(world, 'update-failed')).toContain(`etcd raised the alarm ${alarm}`);

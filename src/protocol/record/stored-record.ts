@@ -171,6 +171,8 @@ function withoutStandIn(old: Fields): Fields {
 function needsSchema11(record: ClusterRecord): boolean {
   // Earlier releases would remove the healthy members whose numbers are beyond the size.
   if ((record.slots ?? record.scaling?.slots) !== undefined) return true;
+  // Earlier releases would go on with an update that an alarm has stopped.
+  if (record.rollout?.step?.alarms !== undefined) return true;
   // Earlier releases would destroy writes that are not archived.
   return record.uninstall?.confirmed === true;
 }
