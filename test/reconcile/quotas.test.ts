@@ -143,7 +143,7 @@ describe('an alarm', () => {
       pass(world, 1);
       raise(world, alarm);
       pass(world, 5);
-      expect(serializeRecord(world.record)).toContain('"schemaVersion":11');
+      expect(Buffer.from(serializeRecord(world.record)).toString()).toContain('"schemaVersion":11');
       world.alarms = [];
       pass(world, 60);
       expect(blockedBy(world, 'update-failed')).toContain(`etcd raised the alarm ${alarm}`);
