@@ -164,11 +164,14 @@ async function fillDuringUpdate(stage: Stage): Promise<void> {
   askForSizes(stage, 16, diskFor(16));
   if (!(await waitFor(world, () => updated() > 0, MINUTE_MS))) return;
 
-  // The scheduler clears this alarm by itself, and the data then fits again.
   await fillWithHistory(stage);
   const count = updated();
   const isStopped = world.record()?.rollout?.step != null && isFull(world);
-  await world.run(2 * MINUTE_MS);
+
+  // The scheduler clears the alarm by itself, and after a defragmentation the data fits again.
+  await world.run(20_000);
+  world.send({ kind: 'defragment', slot: null, by: 'operator', force: false });
+  await world.run(MINUTE_MS);
   assert(!isStopped || updated() <= count, 'H13 violated: an update has gone on after an alarm');
 }
 

@@ -73,6 +73,10 @@ const withOrderKey = (digest: string): Answer =>
 const ON_AGENTS = { copyLines: ['the loop'] };
 const NEW_SITE = { master: 'http://new:5050', bootstrap: 'restore' };
 const UNINSTALLED = answer({}, { uninstall: { confirmed: true, done: true, skipped: [] } });
+const WITH_20_MIB = answer(
+  {},
+  { members: sampleView().members.map((member) => ({ ...member, dbSizeBytes: 20 * 1024 ** 2 })) },
+);
 const OTHER_KEY = answer({ 'archive-key-file': { name: 'archive.key', atStart: 'old', now: 'old' } });
 
 interface Case extends Partial<SchedulerService>, Partial<Consent> {
@@ -201,6 +205,8 @@ describe('a scheduler', () => {
       'roles on agent2',
       { ...ON_AGENTS, sighting: { ...answer(), tasks: new Map([['agent2', roles('old', 'old')]]) } },
     ],
+    ['a quota of 16MiB is too small', { values: { 'quota-backend-bytes': '16MiB' }, sighting: WITH_20_MIB }],
+    ['too small for the database', { values: { disk: 560 }, sighting: WITH_20_MIB }],
     ['began empty', { originProblems: ['this cluster began empty'] }],
     ['still has the state', { values: NEW_SITE, movesSite: true, hasState: true }],
     ['an unfinished restore', installed('ours', NEW_SITE)],
