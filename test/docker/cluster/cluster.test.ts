@@ -8,7 +8,7 @@ import { docker } from '../docker-command.ts';
 import { IMAGE, prepareImage } from '../image.ts';
 import { agentsOf, type DataCenter, startDataCenter } from './data-center.ts';
 import { publishImage } from './image-archive.ts';
-import { type Deploy, startMarathon } from './marathon.ts';
+import { type Deploy, KEY_FILES, startMarathon } from './marathon.ts';
 import { MASTER, supportsImages } from './mesos-commands.ts';
 import { type WatchedService, watchService } from './service.ts';
 
@@ -96,7 +96,11 @@ describe.skipIf(missing !== null)('the package’s app on a Mesos in containers'
   });
 });
 
-const appWith = (tag: string): MarathonApp => renderApp(OPTIONS, { image: `etcd-mesos:${tag}` });
+function appWith(tag: string): MarathonApp {
+  const app = renderApp(OPTIONS, { image: `etcd-mesos:${tag}` });
+  return { ...app, env: { ...app.env, ...KEY_FILES, ETCD_MESOS_TLS: 'off', ETCD_MESOS_ARCHIVE: 'none' } };
+}
+
 const tasksOf = ({ members }: PublishedView): readonly (string | null)[] => members.map(({ task }) => task);
 const idOf = (host: string): string => dataCenter.host(host).container.getId();
 

@@ -4,6 +4,7 @@ import { describeError } from '../../../src/base/errors.ts';
 import { createFixedMasterSource } from '../../../src/mesos/master-source.ts';
 import { type ConnectionEvent, SchedulerConnection } from '../../../src/mesos/scheduler-connection.ts';
 import type { Call, Offer, ReceivedTaskStatus, TaskInfo } from '../../../src/mesos/wire.ts';
+import { createOrderKey } from '../../../src/protocol/signature.ts';
 import { createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
 import { createSystemRandom } from '../../../src/runtime/machine/random.ts';
 import type { MarathonApp } from '../../package/cosmos.ts';
@@ -15,6 +16,18 @@ import { FIRST_PORT, supportsImages } from './mesos-commands.ts';
 
 export const SCHEDULER_HOST = 'scheduler';
 const DEPLOY_MS = 300_000;
+
+const KEYS = '/etc/etcd-mesos';
+/** What a new cluster with its state in ZooKeeper needs. Every scheduler finds these files. */
+export const KEY_FILES = {
+  ETCD_MESOS_ZK_AUTH_FILE: `${KEYS}/zk.auth`,
+  ETCD_MESOS_ORDER_KEY_FILE: `${KEYS}/order-key.pem`,
+} as const;
+const KEYS_VOLUME = { container_path: KEYS, host_path: KEYS, mode: 'RO' } as const;
+const KEY_CONTENTS = [
+  { target: KEY_FILES.ETCD_MESOS_ZK_AUTH_FILE, content: `etcd:${randomUUID()}\n`, mode: 0o444 },
+  { target: KEY_FILES.ETCD_MESOS_ORDER_KEY_FILE, content: createOrderKey().pem, mode: 0o444 },
+];
 
 /** Replaces the running app, as Marathon would. Resolves with the URL of the app's port once the app is healthy. */
 export type Deploy = (app: MarathonApp) => Promise<string>;
@@ -32,6 +45,7 @@ function deployInDocker(dataCenter: DataCenter): Deploy {
       .withCommand([...app.args])
       .withEnvironment(environmentOf(app))
       .withUser(app.user)
+      .withCopyContentToContainer(KEY_CONTENTS)
       .withResourcesQuota({ memory: app.mem / 1024 })
       .withWaitStrategy(Wait.forHealthCheck())
       .withStartupTimeout(DEPLOY_MS);
@@ -43,6 +57,7 @@ function deployInDocker(dataCenter: DataCenter): Deploy {
 async function deployOnMesos(dataCenter: DataCenter, cleanups: AsyncDisposableStack): Promise<Deploy> {
   // The disk is too small for a member, so failures of the members' agents do not affect the scheduler.
   const { ip, container } = await dataCenter.addAgent(SCHEDULER_HOST, { runsImages: true, diskMb: 2048 });
+  await container.copyContentToContainer(KEY_CONTENTS);
   let pending: MarathonApp | null = null;
   let taskId: string | null = null;
   const statuses = new Map<string | null, ReceivedTaskStatus>();
@@ -136,6 +151,7 @@ function taskOf(app: MarathonApp, offer: Offer): TaskInfo {
     command: { shell: false, arguments: app.args, user: app.user, environment: { variables } },
     container: {
       type: 'MESOS',
+      volumes: [KEYS_VOLUME],
       mesos: { image: { type: 'DOCKER', docker: { name: app.container.docker.image } } },
     },
     health_check: {
