@@ -40,6 +40,8 @@ test('every option mentioned in a message exists', async () => {
     ...OTHER_OPTIONS,
     '--config',
     '--help',
+    // Only `dcos etcd tls close` has it.
+    '--lock-out',
     '--version',
     ...OPTION_KEYS.map((key) => `--${optionSpec(key).name}`),
   ]);

@@ -143,7 +143,6 @@ describe('an alarm', () => {
       pass(world, 1);
       raise(world, alarm);
       pass(world, 5);
-      expect(Buffer.from(serializeRecord(world.record)).toString()).toContain('"schemaVersion":11');
       world.alarms = [];
       pass(world, 60);
       expect(blockedBy(world, 'update-failed')).toContain(`etcd raised the alarm ${alarm}`);
@@ -159,6 +158,8 @@ describe('an alarm', () => {
     const world = worldWith(64);
     raise(world, 'NOSPACE');
     restartWith(world, { etcd: { ...world.spec.etcd, snapshotCount: 5_000 } });
+    world.until(() => slotsThat(world, 'kill').length === 1, 200, 1_000);
+    expect(Buffer.from(serializeRecord(world.record)).toString()).toContain('"schemaVersion":11');
     pass(world, 90);
 
     expect(slotsThat(world, 'kill')).toEqual(SLOTS);

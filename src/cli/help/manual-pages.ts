@@ -7,6 +7,7 @@ import { pathOf } from '../common/directory-uses.ts';
 const PAGES: Readonly<Record<string, readonly string[]>> = {
   init: ['docs/install.md'],
   start: ['docs/start.md'],
+  deliver: ['docs/keys.md'],
   check: ['docs/configure.md'],
   permissions: ['docs/authentication.md'],
   'move-in': ['docs/migrate.md'],
