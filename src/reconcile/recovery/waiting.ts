@@ -12,6 +12,10 @@ const REJECTIONS: readonly RegExp[] = [
   /^panic: (assertion failed: Page|freepages: |page \d+ already freed|invalid (freelist )?page|cannot use none as id)/,
   // The mapped database is shorter than its first page says.
   /^fatal error: fault/,
+  // An entry points outside its page.
+  /^panic: runtime error: (slice bounds|index) out of range/,
+  // The pages are whole, but what they hold is torn.
+  /^(failed to unmarshal |couldn't read members from backend)/,
   /\bwal(pb)?: (crc mismatch|file not found|snapshot not found|max entry size limit exceeded)/,
 ];
 

@@ -10,6 +10,9 @@ const REJECTIONS: readonly string[] = [
   'failed to open database: invalid database',
   'panic: assertion failed: Page expected to be: 43, but self identifies as 0',
   'panic: freepages: failed to get all reachable pages (page 0: invalid type: unknown<00>)',
+  'panic: runtime error: slice bounds out of range [::6729037806] with length 2147483647',
+  'failed to unmarshal mvccpb.KeyValue: proto: KeyValue: illegal tag 0 (wire type 0)',
+  "couldn't read members from backend: couldn't read members from backend: invalid character '\\x00' after object key:value pair",
   'discovery failed: walpb: crc mismatch',
 ];
 
@@ -18,6 +21,7 @@ const OTHER_CAUSES: readonly string[] = [
   'failed to open database: open member/snap/db: permission denied',
   'flag provided but not defined: -quota',
   'fatal error: runtime: out of memory',
+  'panic: runtime error: invalid memory address or nil pointer dereference',
 ];
 
 /** A power cut has left two members whose etcd exits at every start. */
