@@ -10,6 +10,7 @@ import {
   type Stray,
 } from '../reconcile/observation.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
+import { type LateSeatSearch, withLateSeats } from './adoption/late-seats.ts';
 import { withForgotten, withSeatsFromOffers, withSeatToRead } from './adoption/seats-found-in-offers.ts';
 import type { Archiving } from './archiving/archiving.ts';
 import type { SchedulerConfig } from './config.ts';
@@ -71,6 +72,7 @@ export interface ObserverParts {
   readonly recoveryWork: Pick<RecoveryWork, 'observe'>;
   readonly drills?: Pick<DrillKeeper, 'observe'>;
   readonly firstStartCheck: Pick<FirstStartCheck, 'isConfirmed'>;
+  readonly lateSeats?: Pick<LateSeatSearch, 'found'>;
   readonly authorityKeeper?: Pick<AuthorityKeeper, 'observe'>;
   readonly tlsArchiver?: Pick<TlsArchiver, 'isSeeking'>;
 }
@@ -107,7 +109,8 @@ export function createObserver(parts: ObserverParts): Observer {
         wallMs,
         monotonicMs: runningMs,
       };
-      const { record, state } = recordAsSeen(archiving.claimed(current), correction);
+      const completed = withLateSeats(archiving.claimed(current), parts.lateSeats?.found ?? [], correction);
+      const { record, state } = recordAsSeen(completed, correction);
       const offered = { ...correction, record, forgotten: withForgotten(forgotten, before, record) };
       const members = watch.views();
       const strays = straysOf(offers, record);

@@ -7,6 +7,7 @@ import { decide } from '../reconcile/decide.ts';
 import { unknownMemberTasks } from '../reconcile/members/unknown-tasks.ts';
 import type { Observation, Spec } from '../reconcile/observation.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
+import type { LateSeatSearch } from './adoption/late-seats.ts';
 import type { AfterPass, StoredPass } from './after-pass.ts';
 import type { Archiving } from './archiving/archiving.ts';
 import type { CommandQueue, TakenCommands } from './command-queue.ts';
@@ -41,6 +42,7 @@ export interface PassParts extends ObserverParts, OfferMatcherOptions {
   readonly reports: ReportKeeper;
   readonly drills: DrillKeeper;
   readonly firstStartCheck: FirstStartCheck;
+  readonly lateSeats: LateSeatSearch;
   readonly authorityKeeper: AuthorityKeeper;
   readonly tlsArchiver: TlsArchiver;
   readonly deliveries: AfterPass;
@@ -163,6 +165,7 @@ function partsAfterPass(parts: PassParts): readonly AfterPass[] {
     parts.drills,
     parts.authorityKeeper,
     parts.tlsArchiver,
+    parts.lateSeats,
   ];
 }
 

@@ -26,6 +26,7 @@ import type { OperatorCommand } from '../reconcile/commands.ts';
 import { tlsOfLostEpoch } from './adoption/archived-epoch.ts';
 import type { Admission } from './adoption/first-start.ts';
 import { createFirstStartCheck } from './adoption/first-start-check.ts';
+import { createLateSeatSearch } from './adoption/late-seats.ts';
 import type { OldClusterPorts } from './adoption/old-cluster.ts';
 import type { ArchiveAccess } from './archiving/archive-access.ts';
 import { type Archiving, ConfiguredArchiving, NO_ARCHIVING } from './archiving/archiving.ts';
@@ -188,6 +189,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     access === null ? NO_ARCHIVING : new ConfiguredArchiving({ ...common, access, report, spare: scans });
   const firstStartCheck = createFirstStartCheck({ config, ports, log }, onChange);
   const tlsArchiver = createTlsArchiver({ ...common, authorities, commands, places: archiving.places });
+  const client = createOperatorClient(ports);
   const parts: PassParts = {
     ...common,
     keeper,
@@ -198,7 +200,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     scans,
     comparison,
     mesos,
-    client: createOperatorClient(ports),
+    client,
     schedulerKey: orderKey.publicKey,
     commands,
     archiving,
@@ -206,6 +208,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     reports: createReportKeeper({ ...ports, archiving }),
     drills: createDrillKeeper({ ...ports, onChange }),
     firstStartCheck,
+    lateSeats: createLateSeatSearch({ ...common, client }),
     authorityKeeper: createAuthorityKeeper({ ...common, authorities, isSeeking: tlsArchiver.isSeeking }),
     tlsArchiver,
     passwordDelivery: createPasswordDelivery({ ...ports, orders }),

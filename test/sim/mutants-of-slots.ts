@@ -41,6 +41,11 @@ export const SLOT_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'late-voter-gets-no-seat',
+    about: 'a voter whose agent was unreachable during an adoption counts as dead for good',
+    replace: { 'src/framework/adoption/late-seats.ts': { withLateSeats: () => (record) => record } },
+  },
+  {
     name: 'adoption-counts-the-gap',
     about: 'an adoption takes the size from the highest number that it finds',
     scenario: 'scale-down',

@@ -118,7 +118,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'member-without-place': row('warning', 'data', 'Blocked', {
     meaning: 'etcd lists a member that has no reservation, for example one that was away during a takeover.',
-    remedy: sentences`It is replaced after ${optionName('--unreachable-timeout')}, even if it runs again.`,
+    remedy: sentences`It keeps its place if its task still runs when its agent returns, and the scheduler may view tasks and roles. Otherwise it is replaced after ${optionName('--unreachable-timeout')}.`,
   }),
   'members-differ': row('grave', 'data', 'MembersDiffer', {
     meaning: '[Members have different data.](troubleshoot.md#members-have-different-data)',

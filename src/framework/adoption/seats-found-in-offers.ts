@@ -85,7 +85,7 @@ export function isUnplacedRestore({ recovery, seats, leaving }: ClusterRecord): 
 }
 
 /** The maximum number of seats in a cluster record. */
-const SEATS_MAX = 32;
+export const SEATS_MAX = 32;
 
 function withFoundSeats(record: ClusterRecord, input: OfferedSeatsInput): ClusterRecord {
   const known = new Set(seatsOf(record).map(({ id }) => id));
