@@ -1,3 +1,4 @@
+import { TLS_VERBS } from '../../src/reconcile/commands/tls-commands.ts';
 import { resumeAll } from './faults-of-pods.ts';
 import { followQuotaAdvice } from './faults-of-quotas.ts';
 import { forceDefragmentation } from './faults-of-space.ts';
@@ -93,8 +94,28 @@ function createAttendance(
     operator.attendAdoption();
     forceDefragmentation(world);
     followQuotaAdvice(world);
+    acceptTlsInterruption(world);
     world.forceUpdate();
   };
+}
+
+/** A change of TLS waits for consent if the cluster has only one member, even if it had more when the change began. */
+function acceptTlsInterruption(world: World): void {
+  const record = world.record();
+  if (record?.size !== 1 || record.tls?.change?.forced === true) return;
+
+  const advice = world.blocked().find(({ code }) => code === 'tls-waits')?.message ?? '';
+  const [, advised, option] = /run etcd-mesos tls (\S+) --(force|interrupt)/.exec(advice) ?? [];
+  const verb = TLS_VERBS.find((one) => one === advised);
+  if (verb === undefined) return;
+
+  world.send({
+    kind: 'tls',
+    verb,
+    force: option === 'force',
+    interrupt: option === 'interrupt',
+    by: 'operator',
+  });
 }
 
 /** The copy works in rounds. One round may copy a gap, and only the next one the full backup that follows the gap. */

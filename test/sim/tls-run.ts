@@ -164,10 +164,7 @@ async function forgetOptionAndRecord(run: TlsRun): Promise<void> {
 async function carryOut(run: TlsRun, verb: TlsCommand['verb'], isDone: () => boolean): Promise<void> {
   const { world, random } = run;
   const untilMs = world.clock.monotonicMs() + random.between(0, 8_000 * world.size);
-  // The option alone begins a switch, which a single member blocks until a scheduler has stored the forced command.
-  const isBlocked = (): boolean =>
-    verb === 'enable' && world.size === 1 && world.record()?.tls?.change?.forced !== true;
-  await insist(world, verb, () => isDone() || (world.clock.monotonicMs() >= untilMs && !isBlocked()));
+  await insist(world, verb, () => isDone() || world.clock.monotonicMs() >= untilMs);
   await run.disturb();
   await world.run(random.between(0, 10_000));
   await settle(run, { idleMs: 0 });
