@@ -91,7 +91,13 @@ async function runCommand<A extends PackagedApp>(
   const app = installed(world, id);
   if (name === 'update') return world.put(given as unknown as A);
   if (name === 'restart') return world.restart(id);
-  return name === 'remove' ? await world.remove(id) : app;
+  return name === 'remove' ? await world.remove(id) : asShownByCli(app);
+}
+
+/** The CLI passes an app through the types of an older client library, which lack these fields. */
+function asShownByCli(app: PackagedApp): object {
+  const unknown = ['linuxInfo', 'pullConfig', 'check'];
+  return JSON.parse(JSON.stringify(app, (key, value) => (unknown.includes(key) ? undefined : value)));
 }
 
 interface ServiceRequest {

@@ -1,11 +1,14 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import { isValues, type Values } from '../../protocol/options/directory-options.ts';
 import { merge } from '../../runtime/dcos/package-template.ts';
+import type { DcosCluster } from '../../runtime/http/admin-router.ts';
+import { ask } from '../../runtime/http/marathon.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
 import { DCOS_FILE, readPackageFile } from '../setup/dcos.ts';
 import { partOf } from '../setup/marathon.ts';
@@ -102,9 +105,15 @@ export function upgradeStep(appId: string, version: string, values: Values): Ste
   return { text: `${lineOf(render)} | ${lineOf(updateApp(appId))}`, run: upgrade };
 }
 
-/** Returns the step that puts the present app back, with its package and its options. */
-export async function inspectWayBack(appId: string): Promise<Step> {
-  return replaceAppStep(appId, definitionOf(await askFor(['dcos', 'marathon', 'app', 'show', appId])));
+const wholeAppSchema = z.object({ app: z.custom<Values>(isValues) });
+
+/**
+ * Returns the step that puts the present app back, with its package and its options. `dcos marathon app show` would
+ * drop the fields that it does not know, and add a variable without a name for a secret that is a file.
+ */
+export async function inspectWayBack(cluster: DcosCluster, appId: string): Promise<Step> {
+  const { app } = await ask(cluster, appId, '', wholeAppSchema);
+  return replaceAppStep(appId, definitionOf(app));
 }
 
 const describe = (version: string): readonly string[] => [

@@ -250,7 +250,8 @@ function updateStep({ setup }: Dcos, values: Values): Step {
 async function inspectTakeBack(dcos: Dcos, { old, upgradesFrom }: InstalledPackage): Promise<Step> {
   // An uninstall would destroy the members of whichever cluster has this name.
   if (old === null) return commandStep('dcos', 'marathon', 'app', 'remove', '--force', dcos.appId);
-  return upgradesFrom === null ? updateStep(dcos, old) : await inspectWayBack(dcos.appId);
+  if (upgradesFrom === null || dcos.cluster === null) return updateStep(dcos, old);
+  return await inspectWayBack(dcos.cluster, dcos.appId);
 }
 
 function subcommandSteps({ old, target, upgradesFrom, hasSubcommand }: InstalledPackage): readonly Step[] {
