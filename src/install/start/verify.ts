@@ -21,6 +21,8 @@ const FOR_ANSWER = 'for the scheduler’s answer';
 const DEGRADED_MS_MAX = MINUTE_MS;
 const SERVING_MS_MAX = 30 * MINUTE_MS;
 const ARCHIVE_MS_MAX = 2 * MINUTE_MS;
+/** The scheduler tries its archive every ten seconds, and `start` may just have handed that over to its user. */
+const AWAY_MS_MAX = 15_000;
 const SWITCH_MS_MAX = 15 * MINUTE_MS;
 
 export interface Waiting {
@@ -152,6 +154,7 @@ export async function awaitSwitch(scheduler: Scheduler, first: Answer, waiter: W
 export async function ensureBackup(scheduler: Scheduler, mayBeAway: boolean, waiter: Waiter): Promise<void> {
   const { clock } = waiter;
   const report = waiter.createReport();
+  const awayEndMs = clock.monotonicMs() + AWAY_MS_MAX;
   for (
     const endMs = clock.monotonicMs() + ARCHIVE_MS_MAX;
     clock.monotonicMs() < endMs;
@@ -165,7 +168,8 @@ export async function ensureBackup(scheduler: Scheduler, mayBeAway: boolean, wai
     const { archive, move } = sighting.view;
     if (archive === null || archive.lastVerification !== null || move?.state === 'waiting') return;
     if (mayBeAway && ['away', 'refused'].includes(archive.state)) return;
-    if (archive.state !== 'waiting' && archive.state !== 'starting') break;
+    const mayReturn = archive.state === 'away' && clock.monotonicMs() < awayEndMs;
+    if (archive.state !== 'waiting' && archive.state !== 'starting' && !mayReturn) break;
     report([`for the scheduler to open the backups in ${archive.place}`]);
   }
   await runCommand(scheduler, 'backup', 'now');

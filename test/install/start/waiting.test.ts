@@ -3,10 +3,10 @@ import { MINUTE_MS } from '../../../src/base/duration.ts';
 import { command, messageFields, option, sentences } from '../../../src/base/message.ts';
 import { lineOf } from '../../../src/base/shell-quote.ts';
 import type { Answer } from '../../../src/install/start/platform.ts';
-import { awaitServing } from '../../../src/install/start/verify.ts';
+import { awaitServing, ensureBackup } from '../../../src/install/start/verify.ts';
 import { createWaiter, type Waiter } from '../../../src/install/start/waiting.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
-import { sampleView } from '../../framework/sample-view.ts';
+import { sampleArchive, sampleView } from '../../framework/sample-view.ts';
 import { createVirtualClock, type VirtualClock } from '../../sim/virtual-clock.ts';
 
 let printed: string[] = [];
@@ -87,4 +87,26 @@ test('an obstacle names the directory’s keys, and commands that reach this clu
   expect(printed).toEqual([
     `waiting: lower "mem", run dcos etcd pod replace 'a b', or see etcd-mesos backup list --config 'my etcd'`,
   ]);
+});
+
+test.for([
+  ['after the scheduler’s next try', 11_000, 'following'],
+  ['even if the archive stays away', MINUTE_MS, 'away'],
+] as const)('the first backup is asked for %s', async ([, awayMs, expected]) => {
+  const endMs = clock.monotonicMs() + awayMs;
+  const stateNow = () => (clock.monotonicMs() < endMs ? 'away' : 'following');
+  const askedIn: string[] = [];
+  const scheduler = {
+    look: async (): Promise<Answer> => {
+      const view = sampleView({ archive: sampleArchive({ state: stateNow(), lastVerification: null }) });
+      return { state: 'answers', view, tasks: new Map(), notes: [] };
+    },
+    command: (): never => {
+      askedIn.push(stateNow());
+      throw new Error('no program');
+    },
+  };
+
+  await expect(clock.during(ensureBackup(scheduler, false, waiter))).rejects.toThrow('no program');
+  expect(askedIn).toEqual([expected]);
 });

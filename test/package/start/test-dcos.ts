@@ -100,7 +100,7 @@ export async function startTestDcos(
     };
     if (switchesUser) execFileSync('chown', ['-h', app.user, sandbox, env.TMPDIR]);
     const asUser = switchesUser
-      ? ['setpriv', `--reuid=${app.user}`, `--regid=${app.user}`, '--init-groups']
+      ? ['setpriv', `--reuid=${app.user}`, `--regid=${groupOf(app.user)}`, '--init-groups']
       : [];
     const [program, ...args] = [...enter, ...asUser, ...entrypoint, ...app.args];
     const child = spawn(program, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
@@ -147,6 +147,8 @@ export async function startTestDcos(
     },
   };
 }
+
+const groupOf = (user: string): string => execFileSync('id', ['-g', user], { encoding: 'utf8' }).trim();
 
 /** What a new cluster needs, for an app that lacks the defaults of a site's package. The app's own variables win. */
 async function writeOpenChoices(directory: string): Promise<readonly (readonly [string, string])[]> {
