@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
@@ -5,6 +6,7 @@ import { describeError, hintOf } from '../src/base/errors.ts';
 import { readSmallFile } from '../src/runtime/machine/text-file.ts';
 import { parseAddresses } from './package/addresses.ts';
 import { checkOptions, secretStoreNotes } from './package/check-options.ts';
+import { chooseKubernetes } from './package/kubernetes-choice.ts';
 import { assertUnpublished, checkInputs } from './package/kubernetes-inputs.ts';
 import { kubernetesOptionsOf, prepareKubernetes } from './package/kubernetes-options.ts';
 import { nextSteps, publish } from './package/next-steps.ts';
@@ -14,7 +16,7 @@ import { openDcos } from './package/run-dcos.ts';
 import { openSite } from './package/site.ts';
 
 const USAGE = `Usage: npm run package -- --assets URL [--image NAME] [--output DIR] [--config DIR]
-                          [--archive LOCATION] [--kubernetes DIR [--secrets DIR]] [--publish]
+                          [--archive LOCATION] [--kubernetes DIR] [--kubernetes-name NAME] [--secrets DIR] [--publish]
        npm run package -- --check FILE
 
 Builds the DC/OS packages, with the options of a configuration directory as their defaults.
@@ -26,9 +28,11 @@ See docs/dcos.md and docs/kubernetes.md.
   --config DIR      the configuration directory, which is created if it does not exist; default: ~/etcd
   --archive LOCATION  where a new directory's cluster stores its backups: a directory that all agents have
                     mounted, or s3://bucket/prefix; in a terminal, it is asked for
-  --kubernetes DIR  prepare Kubernetes too, from the programs in this directory
+  --kubernetes DIR  prepare Kubernetes too, from the programs in this directory; once it has been prepared,
+                    the default is the programs in --output
+  --kubernetes-name NAME  prepare a further Kubernetes on the same etcd, with keys of its own
   --secrets DIR     the keys of Kubernetes, which are created if it does not exist;
-                    default: kubernetes in --config
+                    default: those of the last build, or else kubernetes in --config
   --publish         also push the image, add the repository to the attached DC/OS cluster, and deliver the keys:
                     over SSH to its agents or to those in the variable AGENTS, or into its secret store;
                     the output directory must be served at --assets
@@ -53,6 +57,7 @@ async function run(): Promise<string> {
       config: text,
       archive: text,
       kubernetes: text,
+      'kubernetes-name': text,
       secrets: text,
       publish: { type: 'boolean' },
       check: text,
@@ -77,28 +82,30 @@ async function run(): Promise<string> {
   for (const option of ['output', 'config', 'kubernetes', 'secrets'] as const) {
     if (values[option] === '') throw new Error(`--${option} is empty; it must be a directory`);
   }
-  if (values.secrets !== undefined && values.kubernetes === undefined)
-    throw new Error('--secrets needs --kubernetes');
   const addresses = parseAddresses(values.assets, values.image);
   const directory = userPath(values.output ?? path.join(import.meta.dirname, '../.cache/package'));
   const config = userPath(values.config ?? path.join(homedir(), 'etcd'));
-  const secrets = userPath(values.secrets ?? path.join(config, 'kubernetes'));
   assertUnpublished(config, directory, '--config');
-  const inputs =
-    values.kubernetes === undefined
-      ? null
-      : await checkInputs(userPath(values.kubernetes), secrets, directory);
+
+  const named = { name: values['kubernetes-name'], secrets: values.secrets && userPath(values.secrets) };
+  const choice = await chooseKubernetes(config, named);
+  // A package without Kubernetes' programs would take the first node from the app that is rendered from it.
+  const hasKubernetes =
+    (values.kubernetes ?? named.name ?? named.secrets) !== undefined || existsSync(choice.secrets);
+  const programs = userPath(values.kubernetes ?? path.join(directory, 'kubernetes'));
+  const inputs = hasKubernetes ? await checkInputs(programs, choice.secrets, directory) : null;
 
   const dcos = values.publish === true ? openDcos(process.env) : null;
   const client = inputs === null ? 'other' : 'kubernetes';
   const site = await openSite({ directory: config, archive: values.archive, client }, dcos);
-  const kubernetes = inputs && { ...inputs, options: await prepareKubernetes(secrets, site, dcos) };
+  const kubernetes = inputs && { ...inputs, options: await prepareKubernetes(choice, site, dcos) };
 
+  const first = await chooseKubernetes(config);
   await writePackage(directory, addresses, kubernetes, {
     etcd: site.options,
-    ...kubernetesOptionsOf(secrets, site),
+    ...kubernetesOptionsOf(first, site),
   });
-  const built = { ...addresses, site, kubernetes };
+  const built = { ...addresses, site, kubernetes, isFurtherKubernetes: choice.secrets !== first.secrets };
   return dcos === null ? nextSteps(directory, built) : await publish(built, dcos, process.env);
 }
 

@@ -44,8 +44,8 @@ for file in ca.crt ca.key service-account.key apiserver.pem controller-manager.p
 done
 if [ -e "$secrets/service-name" ] && [ -n "${MARATHON_APP_ID:-}" ]; then
   [ "$(<"$secrets/service-name")" = "$MARATHON_APP_ID" ] ||
-    fail "the keys in $secrets belong to the service $(<"$secrets/service-name"), not to $MARATHON_APP_ID. Build its" \
-      'packages from a configuration directory of its own, and run: etcd-mesos deliver --config DIRECTORY'
+    fail "the keys in $secrets belong to the service $(<"$secrets/service-name"), not to $MARATHON_APP_ID. Make its" \
+      'own keys and options with npm run package and --kubernetes-name NAME, and run: etcd-mesos deliver --config DIRECTORY'
 fi
 # The name goes into every encrypted value, so an undo can tell this key from any other.
 key_name=

@@ -176,8 +176,8 @@ outside() {
         'To deliver it to the agents, run: etcd-mesos deliver --config DIRECTORY'
   done
   [ ! -e "$secrets/service-name" ] || [ "$(<"$secrets/service-name")" = "$control_plane" ] ||
-    refuse 4 "the keys in $secrets belong to the service $(<"$secrets/service-name"), not to $control_plane. Build its" \
-      'packages from a configuration directory of its own, and run: etcd-mesos deliver --config DIRECTORY'
+    refuse 4 "the keys in $secrets belong to the service $(<"$secrets/service-name"), not to $control_plane. Make its" \
+      'own keys and options with npm run package and --kubernetes-name NAME, and run: etcd-mesos deliver --config DIRECTORY'
   [ "$EUID" = 0 ] || fail 'a node must run as root'
   folders=$PWD:/opt/cni/bin:/usr/lib/cni:/usr/libexec/cni
   missing=$(missing_on_host)

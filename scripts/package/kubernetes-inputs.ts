@@ -16,7 +16,6 @@ export interface KubernetesInputs {
 
 export const WHERE_TO_GET_KUBERNETES =
   'They are in kubernetes/server/bin of the server binaries at https://kubernetes.io/releases/download/.';
-const VIP_NAME = 'api.kubernetes.marathon.l4lb.thisdcos.directory';
 const ELF_MAGIC = '\x7fELF';
 const ELF_X86_64 = 62;
 
@@ -29,7 +28,9 @@ export async function checkInputs(
   const has = (name: string): boolean => existsSync(path.join(programs, name));
   const missing = KUBERNETES_PROGRAMS.filter((name) => !has(name));
   if (missing.length > 0)
-    throw new Error(`${programs} lacks ${missing.join(', ')}. ${WHERE_TO_GET_KUBERNETES}`);
+    throw new Error(
+      `${programs} lacks ${missing.join(', ')}. ${WHERE_TO_GET_KUBERNETES} Name that directory with --kubernetes.`,
+    );
   const optional = optionalProgramsIn(programs);
   for (const name of [...KUBERNETES_PROGRAMS, ...optional]) {
     const file = path.join(programs, name);
@@ -59,8 +60,9 @@ function withoutLinks(file: string): string {
 }
 
 /** Creates the secrets of a new cluster, or adds what an existing cluster's directory lacks. Never replaces a file. */
-export async function makeSecrets(directory: string): Promise<void> {
-  const args = [...(existsSync(directory) ? ['--complete'] : []), directory, VIP_NAME];
+export async function makeSecrets(directory: string, name: string): Promise<void> {
+  const vip = `api.${name.replaceAll('/', '')}.marathon.l4lb.thisdcos.directory`;
+  const args = [...(existsSync(directory) ? ['--complete'] : []), directory, vip];
   await promisify(execFile)(SECRETS_SCRIPT, args).catch((cause: Error & { stderr?: string }) => {
     throw new Error(cause.stderr?.trim() || cause.message, { cause });
   });

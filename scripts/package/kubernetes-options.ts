@@ -1,9 +1,10 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { saveKeySets } from '../../src/install/keys/key-sets.ts';
 import { ownUserOf } from '../../src/install/keys/users.ts';
+import { serviceOf } from '../../src/install/setup/systemd.ts';
 import { settingsOf } from '../../src/install/start/changes.ts';
 import { type JsonObject, merge } from '../../src/runtime/dcos/package-template.ts';
+import { type KubernetesChoice, saveKeysOf, USUAL_NAME } from './kubernetes-choice.ts';
 import { makeSecrets } from './kubernetes-inputs.ts';
 import { chooseControlPlaneHosts, keySetsOf } from './kubernetes-keys.ts';
 import { parseOptionsFile } from './options-file.ts';
@@ -20,35 +21,40 @@ const read = (file: string): unknown => parseOptionsFile(readFileSync(file), fil
 
 /** Creates or completes the secrets, the options files and the list for a delivery, and returns the options. */
 export async function prepareKubernetes(
-  secrets: string,
+  choice: KubernetesChoice,
   site: Site,
   dcos: Dcos | null,
 ): Promise<PackageOptions> {
-  if (dcos !== null) refuseSecondSecrets(secrets, site, dcos);
+  const { name, secrets } = choice;
+  if (dcos !== null) refuseSecondSecrets(choice, site, dcos);
 
   const areNew = !existsSync(secrets);
-  await makeSecrets(secrets);
+  await makeSecrets(secrets, name);
   shareProxyToken(site.setup.directory, secrets, areNew);
 
   // Older secrets may lie on every agent, and a delivery must go on looking after them there.
   const pattern = areNew && !site.usesStore ? await chooseControlPlaneHosts() : '';
-  const hosts = pattern === '' ? {} : { kubernetes: { 'hostname-pattern': pattern } };
-  const completed = kubernetesOptionsOf(secrets, site);
-  const options = { ...completed, kubernetes: merge(hosts, completed.kubernetes) };
+  const ofNewKeys = {
+    ...(pattern !== '' && { 'hostname-pattern': pattern }),
+    ...(areNew && name !== USUAL_NAME && { 'etcd-prefix': `/${name}` }),
+  };
+  const completed = kubernetesOptionsOf(choice, site);
+  const options = { ...completed, kubernetes: merge({ kubernetes: ofNewKeys }, completed.kubernetes) };
 
-  await saveKeySets(site.setup.directory, keySetsOf(secrets, options.kubernetes, options['kubernetes-node']));
-  for (const name of PACKAGE_NAMES)
-    writeFileSync(optionsFileOf(secrets, name), `${JSON.stringify(options[name], null, 2)}\n`);
+  const sets = keySetsOf(secrets, options.kubernetes, options['kubernetes-node']);
+  await saveKeysOf(name, site.setup.directory, sets);
+  for (const one of PACKAGE_NAMES)
+    writeFileSync(optionsFileOf(secrets, one), `${JSON.stringify(options[one], null, 2)}\n`);
   return options;
 }
 
 /** New secrets would not match those that the cluster already has. */
-function refuseSecondSecrets(secrets: string, { usesStore }: Site, dcos: Dcos): void {
+function refuseSecondSecrets({ name, secrets }: KubernetesChoice, { usesStore }: Site, dcos: Dcos): void {
   // This is asked in any case, so that a CLI without `security` is noticed before anything is built.
-  const areStored = usesStore && dcos.ask('security', 'secrets', 'get', 'kubernetes/ca-crt') !== null;
-  if (existsSync(secrets) || (!areStored && installedApp(dcos, 'kubernetes') === undefined)) return;
+  const areStored = usesStore && dcos.ask('security', 'secrets', 'get', `${name}/ca-crt`) !== null;
+  if (existsSync(secrets) || (!areStored && installedApp(dcos, name) === undefined)) return;
   throw new Error(
-    `the cluster already has secrets for Kubernetes, but ${secrets} does not exist; set --secrets to their directory`,
+    `the cluster already has secrets for Kubernetes, but ${secrets} does not exist; set --secrets to their directory, or --kubernetes-name for another Kubernetes`,
   );
 }
 
@@ -66,10 +72,17 @@ export const optionsFileOf = (secrets: string, name: PackageName): string =>
   path.join(secrets, `${name}.json`);
 
 /** Kubernetes keeps its secrets in the same way as etcd. What an options file already sets is kept. */
-export function kubernetesOptionsOf(secrets: string, { setup, options, usesStore }: Site): PackageOptions {
-  const complete = (name: PackageName, section: string, wanted: object): JsonObject => {
-    const file = optionsFileOf(secrets, name);
-    const place = { [section]: { 'secrets-directory': usesStore ? '' : `/etc/etcd-mesos-${name}` } };
+export function kubernetesOptionsOf(
+  choice: KubernetesChoice,
+  { setup, options, usesStore }: Site,
+): PackageOptions {
+  const { secrets } = choice;
+  const complete = (packageName: PackageName, section: string, wanted: object): JsonObject => {
+    const file = optionsFileOf(secrets, packageName);
+    const name = packageName.replace(USUAL_NAME, choice.name);
+    const place = {
+      [section]: { name, 'secrets-directory': usesStore ? '' : `/etc/${serviceOf('scheduler', name)}` },
+    };
     return merge(merge(wanted, place), existsSync(file) ? Object(read(file)) : {});
   };
 
@@ -78,14 +91,14 @@ export function kubernetesOptionsOf(secrets: string, { setup, options, usesStore
     kubernetes: { 'etcd-mesos-framework-name': setup.options.frameworkName, 'etcd-tls': true },
     ...(master !== undefined && { mesos: { master } }),
   };
-  const nodes = complete('kubernetes-node', 'node', {});
+  const nodes = complete('kubernetes-node', 'node', { node: { 'control-plane': choice.name } });
   const fromKeys = {
     kubernetes: existsSync(path.join(secrets, 'encryption.key')) ? { 'encryption-key': true } : {},
     node: { 'secrets-directory': settingsOf(nodes)['node.secrets-directory'] ?? '' },
   };
   const controlPlane = complete('kubernetes', 'kubernetes', merge(toEtcd, fromKeys));
 
-  const { name = 'kubernetes', 'secrets-directory': onAgents } = settingsOf(controlPlane['kubernetes']);
+  const { name = choice.name, 'secrets-directory': onAgents } = settingsOf(controlPlane['kubernetes']);
   return {
     kubernetes: merge(onAgents ? { kubernetes: { user: ownUserOf(name) } } : {}, controlPlane),
     'kubernetes-node': nodes,

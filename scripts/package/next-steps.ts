@@ -3,6 +3,7 @@ import path from 'node:path';
 import { HOUR_MS } from '../../src/base/duration.ts';
 import { quote } from '../../src/base/shell-quote.ts';
 import { deliverKeys } from '../../src/install/keys/deliver.ts';
+import { settingsOf } from '../../src/install/start/changes.ts';
 import { deliverCommand } from '../../src/protocol/delivered-keys.ts';
 import type { Addresses } from './addresses.ts';
 import { RUNTIME_PROGRAMS, TUNNEL_PROGRAMS } from './kubernetes-files.ts';
@@ -22,6 +23,8 @@ const REPOSITORY_TYPE = 'application/vnd.dcos.universe.repo+json;charset=utf-8;v
 export interface Built extends Addresses {
   readonly site: Site;
   readonly kubernetes?: (KubernetesInputs & { readonly options: PackageOptions }) | null;
+  /** Whether the packages' defaults are those of another Kubernetes. */
+  readonly isFurtherKubernetes?: boolean;
 }
 
 /** A command of `dcos`. */
@@ -101,16 +104,22 @@ function clusterSteps({ url, site, kubernetes }: Built): readonly Step[] {
   const directory: Step = { words: ['config', 'set', 'etcd.config', site.setup.directory] };
   if (!kubernetes) return [repository, directory];
   const kubeconfig = path.join(kubernetes.secrets, 'admin.yaml');
-  return [repository, directory, { words: ['config', 'set', 'kubectl.kubeconfig', kubeconfig] }];
+  const name = String(settingsOf(kubernetes.options.kubernetes)['kubernetes.name']);
+  return [
+    repository,
+    directory,
+    { words: ['config', 'set', 'kubectl.kubeconfig', kubeconfig] },
+    { words: ['config', 'set', 'kubectl.service_name', name] },
+  ];
 }
 
-function installSteps({ site, kubernetes }: Built): string {
+function installSteps({ site, kubernetes, isFurtherKubernetes }: Built): string {
   const first = etcdStepOf(site);
   if (!kubernetes)
     return `${first}\n\nTo prepare Kubernetes too, add --kubernetes. See docs/kubernetes.md.\n`;
   const { secrets, options, extras, programs } = kubernetes;
-  const isPublic = privateKeysOf(options.kubernetes).length === 0;
-  const flags = isPublic ? [] : [`--options=${optionsFileOf(secrets, 'kubernetes')}`];
+  const fitsDefaults = !isFurtherKubernetes && privateKeysOf(options.kubernetes).length === 0;
+  const flags = fitsDefaults ? [] : [`--options=${optionsFileOf(secrets, 'kubernetes')}`];
   const lacking = RUNTIME_PROGRAMS.filter((name) => !extras.includes(name)).join(', ');
   const notes = [
     !TUNNEL_PROGRAMS.every((name) => extras.includes(name)) &&

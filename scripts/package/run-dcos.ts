@@ -16,9 +16,13 @@ export interface Dcos {
 
 export const lineOf = (words: readonly string[]): string => ['dcos', ...words].map(quote).join(' ');
 
+/** Marathon's list has the whole package of each service, in a label. */
+const OUTPUT_BYTES_MAX = 256 * 1024 ** 2;
+
 export function openDcos(env: NodeJS.ProcessEnv): Dcos {
   const spawn = (words: readonly string[]) => {
-    const result = spawnSync('dcos', words, { env, encoding: 'utf8', timeout: 5 * MINUTE_MS });
+    const limits = { timeout: 5 * MINUTE_MS, maxBuffer: OUTPUT_BYTES_MAX };
+    const result = spawnSync('dcos', words, { env, encoding: 'utf8', ...limits });
     if (result.error !== undefined)
       throw new Error(`${lineOf(words)} cannot be run: ${result.error.message}`);
     return result;

@@ -6,12 +6,14 @@ import { join } from 'node:path';
 import { describe, expect, type TestContext, test, vi } from 'vitest';
 import { parseAddresses } from '../../scripts/package/addresses.ts';
 import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
+import { chooseKubernetes } from '../../scripts/package/kubernetes-choice.ts';
 import { prepareKubernetes } from '../../scripts/package/kubernetes-options.ts';
 import { nextSteps, publish } from '../../scripts/package/next-steps.ts';
 import { parseOptionsFile } from '../../scripts/package/options-file.ts';
 import { openDcos } from '../../scripts/package/run-dcos.ts';
 import { openSite } from '../../scripts/package/site.ts';
 import { quote } from '../../src/base/shell-quote.ts';
+import { deliverKeys } from '../../src/install/keys/deliver.ts';
 import { readKeySets } from '../../src/install/keys/key-sets.ts';
 import { lacks } from '../needs.ts';
 import { temporaryDirectory } from '../proxy/proxy-process.ts';
@@ -82,13 +84,14 @@ async function attach(context: TestContext, variant: 'open' | 'enterprise', hasP
   const env = { PATH: `${home}:/usr/bin:/bin` };
   vi.stubEnv('PATH', env.PATH).stubEnv('AGENTS', 'a').stubEnv('DCOS_URL', undefined);
   context.onTestFinished(() => void vi.unstubAllEnvs());
-  const run = async (secrets = at('secrets')): Promise<string> => {
+  const run = async (secrets = at('secrets'), name?: string): Promise<string> => {
+    const choice = await chooseKubernetes(at('etcd'), { name, secrets });
     const dcos = openDcos(env);
     const site = await openSite(
       { directory: at('etcd'), archive: '/mnt/archive', client: 'kubernetes' },
       dcos,
     );
-    const options = await prepareKubernetes(secrets, site, dcos);
+    const options = await prepareKubernetes(choice, site, dcos);
     const kubernetes = { programs: '', extras: [], secrets, options };
     return await publish({ ...parseAddresses('https://files.example'), site, kubernetes }, dcos, env);
   };
@@ -104,6 +107,7 @@ describe.skipIf(lacks('openssl'))('--publish --kubernetes', () => {
       'package repo add --index=0 etcd-mesos https://files.example/repo.json',
       `config set etcd.config ${at('etcd')}`,
       `config set kubectl.kubeconfig ${at('secrets/admin.yaml')}`,
+      'config set kubectl.service_name kubernetes',
     ]);
     expect(printed).toContain(`add later, run: etcd-mesos deliver --config ${quote(at('etcd'))} AGENT`);
     expect(read('delivered').split('\n')).toEqual([
@@ -166,6 +170,51 @@ describe.skipIf(lacks('openssl'))('--publish --kubernetes', () => {
       'LIKE',
       '10[.]0[.]0[.]1|10[.]0[.]0[.]2',
     ]);
+  });
+
+  test('a new agent needs no place in a pattern, but a site without any has failed', async (context) => {
+    const { at, run, read } = await attach(context, 'open');
+    await run();
+    writeFileSync(at('secrets/kubernetes.json'), '{"kubernetes": {"hostname-pattern": "gone"}}');
+
+    await expect(run()).rejects.toThrow(
+      '/kubernetes may run only on agents named gone, so none has got its keys',
+    );
+
+    await deliverKeys(at('etcd'), { agents: ['new'] });
+    expect(read('delivered')).toContain('new ca.crt bootstrap.pem');
+  });
+
+  test('a second Kubernetes gets its own keys, user, folders and prefix, and the first keeps its own', async (context) => {
+    const { at, run, read } = await attach(context, 'open');
+    await run();
+    writeFileSync(at('apps'), '[{"id": "/kubernetes"}]');
+
+    await run(at('blue'), 'blue');
+    await run();
+
+    expect(await readKeySets(at('etcd'))).toMatchObject([
+      { app: '/kubernetes', from: at('secrets') },
+      { app: '/kubernetes-node' },
+      { app: '/blue', from: at('blue'), user: 'etcd-mesos-blue', onAgents: '/etc/etcd-mesos-blue' },
+      { app: '/blue-node', service: '/blue', onAgents: '/etc/etcd-mesos-blue-node' },
+    ]);
+    expect(renderKubernetes(JSON.parse(read('blue/kubernetes.json'))).env).toMatchObject({
+      KUBE_ETCD_PREFIX: '/blue',
+    });
+    expect(await chooseKubernetes(at('etcd'))).toEqual({ name: 'kubernetes', secrets: at('secrets') });
+    await expect(run(at('blue'))).rejects.toThrow('has the keys of /blue');
+  });
+
+  test('reads the list of a cluster with many services', async (context) => {
+    const { at, run } = await attach(context, 'open');
+    const labels = { DCOS_PACKAGE_DEFINITION: 'a'.repeat(32_768) };
+    writeFileSync(
+      at('apps'),
+      JSON.stringify(Array.from({ length: 50 }, (_, n) => ({ id: `/app-${n}`, labels }))),
+    );
+
+    expect(await run()).toContain('dcos package install etcd');
   });
 
   test('fills the secret store once, and makes no second secrets for it', async (context) => {

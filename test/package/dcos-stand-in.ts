@@ -77,7 +77,8 @@ export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<v
     line=$*
     case "$1 $2 $3" in
     'etcd '*) shift; export DCOS_ETCD_CONFIG="$(setting etcd.config)"; ${etcd}; exit ;;
-    'kubectl '*) export DCOS_KUBECTL_KUBECONFIG="$(setting kubectl.kubeconfig)"; ${kubectl}; exit ;;
+    'kubectl '*) export DCOS_KUBECTL_KUBECONFIG="$(setting kubectl.kubeconfig)" DCOS_KUBECTL_SERVICE_NAME="$(setting kubectl.service_name)"
+      ${kubectl}; exit ;;
     'config set '*) ;;
     ${settings.join('\n')}
     'marathon app restart') [ "$4" = --force ] && ${restart} || fail 'a deployment is unfinished' ;;

@@ -14,7 +14,7 @@ import { newSite } from './new-site.ts';
 
 const optionsOf = (site: Site) => ({
   etcd: site.options,
-  ...kubernetesOptionsOf(join(site.setup.directory, 'kubernetes'), site),
+  ...kubernetesOptionsOf({ name: 'kubernetes', secrets: join(site.setup.directory, 'kubernetes') }, site),
 });
 
 function filesOf(site: Site, name: string): Readonly<Record<string, string>> {

@@ -43,6 +43,8 @@ export async function deliverKeys(name: string, request: DeliveryRequest = {}): 
   const agents = request.agents?.length ? request.agents : await findAgents(cluster);
   if (agents.length === 0) throw new SetupError('step-failed', 'no agent is known', { hint: NAME_AGENTS });
   await deliverSets(forAgents, { ...request, directory, agents });
+  // Arguments name only some agents, such as a new one.
+  if (!request.agents?.length) for (const set of forAgents) checkPlaces(set, agents);
 
   // The scheduler may change its user only now that the agents have that user.
   if (scheduler.withOwnUser !== null) {
@@ -62,12 +64,6 @@ async function storeKeys({ from, files }: KeySet): Promise<void> {
 async function deliverSets(sets: readonly AgentKeys[], delivery: Delivery): Promise<void> {
   const failed: string[] = [];
   for (const set of sets) {
-    const matching = agentsFor(set, delivery.agents);
-    if (matching.length < Math.min(2, delivery.agents.length)) {
-      const found = matching.length === 0 ? 'none' : `only ${matching.join()}`;
-      say(`warning: ${set.app} may run only on agents named ${set.hostPattern}, which is ${found} of these.`);
-    }
-
     const agents = delivery.agents.filter((agent) => !failed.includes(agent));
     failed.push(...(await deliverToAgents(set, { ...delivery, agents })));
   }
@@ -80,6 +76,19 @@ async function deliverSets(sets: readonly AgentKeys[], delivery: Delivery): Prom
   });
 }
 
+/** A pattern outlives the agents that it names, as on a new site. */
+function checkPlaces(set: AgentKeys, agents: readonly string[]): void {
+  const matching = agentsFor(set, agents);
+  if (matching.length >= Math.min(2, agents.length)) return;
+
+  const limit = `${set.app} may run only on agents named ${set.hostPattern}`;
+  const remedy = `Change the host name pattern among its options in ${set.from}, and publish again.`;
+  if (matching.length === 0)
+    throw new SetupError('check-failed', `${limit}, so none has got its keys`, { hint: remedy });
+
+  say(`warning: ${limit}, which is only ${matching.join()}. ${remedy}`);
+}
+
 async function handOverIfDue(directory: string, set: AgentKeys, cluster: DcosCluster | null): Promise<void> {
   if ((await dueAgentsOf(directory, set)).length === 0) return;
 
@@ -89,7 +98,7 @@ async function handOverIfDue(directory: string, set: AgentKeys, cluster: DcosClu
   } else {
     say(
       `warning: the former user of ${set.app} can still read its keys. Once that app runs as ${set.user}, ` +
-        'the next start or delivery ends this.',
+        `end that with: ${deliverCommand(directory)}`,
     );
   }
 }

@@ -15,7 +15,7 @@ import { readGenerated } from '../start/generated-file.ts';
 import { writeStep } from '../start/steps.ts';
 import { ownUserOf, SHARED_USER } from './users.ts';
 
-/** Lists the keys of Kubernetes' packages. The build writes it, because only the build knows those packages. */
+/** Lists the keys of each Kubernetes, the oldest first. The build writes it, because only the build knows those packages. */
 const KEY_SETS_FILE = 'key-sets.json';
 
 const keySetSchema = z.object({

@@ -65,6 +65,24 @@ async function withPrograms(context: TestContext) {
   return { home, prepare };
 }
 
+test('a later build needs neither --kubernetes nor --secrets, and a second Kubernetes changes no default', async (context) => {
+  const { home, prepare } = await withPrograms(context);
+  const env = { INIT_CWD: home, HOME: home, PATH: process.env['PATH'] };
+  const repeat = (output: string, ...args: readonly string[]) =>
+    run(process.execPath, [SCRIPT, '--assets', ASSETS, '--output', output, ...SITE, ...args], { env });
+  const published = (): Promise<string> => readFile(path.join(home, 'www/repo.json'), 'utf8');
+  await prepare('--secrets', 'keys');
+  const first = await published();
+
+  await repeat('www');
+  expect(await published()).toBe(first);
+  await expect(repeat('empty')).rejects.toThrow('Name that directory with --kubernetes');
+
+  const { stdout } = await repeat('www', '--kubernetes-name', 'blue');
+  expect(stdout).toContain(`install --options=${home}/etcd/kubernetes-blue/kubernetes.json kubernetes`);
+  expect(await published()).toBe(first);
+});
+
 test('--kubernetes writes every download and the secrets, keeps the secrets, and publishes none', async (context) => {
   const { home, prepare } = await withPrograms(context);
   const read = async (name: string): Promise<Buffer> => await readFile(path.resolve(home, name));
