@@ -94,10 +94,11 @@ async function runCommand<A extends PackagedApp>(
   return name === 'remove' ? await world.remove(id) : asShownByCli(app);
 }
 
-/** The CLI passes an app through the types of an older client library, which lack these fields. */
+/** The CLI passes an app through the types of an older client library, which lack these fields and add one. */
 function asShownByCli(app: PackagedApp): object {
   const unknown = ['linuxInfo', 'pullConfig', 'check'];
-  return JSON.parse(JSON.stringify(app, (key, value) => (unknown.includes(key) ? undefined : value)));
+  const known = JSON.stringify(app, (key, value) => (unknown.includes(key) ? undefined : value));
+  return { ...JSON.parse(known), ports: null };
 }
 
 interface ServiceRequest {
