@@ -43,7 +43,7 @@ test('a named key is created for a new archive, and the output says to keep a co
 
 test.for([
   ['used', 'key', /holds\s+an\s+archive/],
-  ['loop', 'key', /cannot\s+be\s+read/],
+  ['loop', 'key', /cannot\s+be\s+read.*ELOOP/s],
   ['empty', 'empty/key', /with\s+the\s+backups/],
 ] as const)('with the second location %s, %s is not created', async ([copy, key, reason], context) => {
   const { at, follow } = openHost(context);
@@ -59,4 +59,20 @@ test.for([
 
   expect([code, existsSync(at(key))]).toEqual([2, false]);
   expect(stderr).toMatch(reason);
+});
+
+test('without an archive’s key file, the advice is to fetch its copy', async (context) => {
+  const { at } = openHost(context);
+  const identity = { archiveId: 'a', owner: 'b', atMs: 1 };
+  await createArchive(await openDirectoryArchiveStore(at('archive')), identity, context.signal);
+
+  const { code, stderr } = await runCli([
+    'backup',
+    'list',
+    `--archive=${at('archive')}`,
+    `--key-file=${at('key')}`,
+  ]);
+
+  expect([code, existsSync(at('key'))]).toEqual([2, false]);
+  expect(stderr).toMatch(/your\s+copy\s+of\s+the\s+archive’s\s+key/);
 });

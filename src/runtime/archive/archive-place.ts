@@ -60,11 +60,14 @@ export async function openArchiveToChange(
   );
 }
 
+const KEY_IS_ABSENT =
+  'Put your copy of the archive’s key there, because a new key cannot open existing backups. If you have no copy, or the archive has no key, see docs/backup.md#encrypt-an-archive';
+
 /** Returns `null` if no file is named. Rejects with a {@link StartError} (`secret-unreadable`). */
 export async function readArchiveKey(option: string, file: string | null = null): Promise<ArchiveKey | null> {
   if (file === null) return null;
 
-  const text = await readSecretText(option, file);
+  const text = await readSecretText(option, file, KEY_IS_ABSENT);
   const key = archiveKeyOf(text.trim());
   if (key !== null) return key;
 

@@ -6,11 +6,11 @@ import { type ArchiveLocation, openArchiveToChange } from './archive-place.ts';
 
 const LOOK_MS_MAX = 15_000;
 
-/** Writes nothing. A location that fails or hangs is `unknown`. */
+/** Writes nothing. A location that fails or hangs gives its failure. */
 export async function lookForArchive(
   location: ArchiveLocation,
   clock: Clock,
-): Promise<'present' | 'absent' | 'unknown'> {
+): Promise<'present' | 'absent' | { readonly failure: unknown }> {
   const never = new AbortController().signal;
   try {
     await withDeadline(clock, LOOK_MS_MAX, never, (signal) =>
@@ -19,6 +19,6 @@ export async function lookForArchive(
     return 'present';
   } catch (error) {
     if (isKeyError(error)) return 'present';
-    return hasCode(error, 'missing', 'not-found') ? 'absent' : 'unknown';
+    return hasCode(error, 'missing', 'not-found') ? 'absent' : { failure: error };
   }
 }

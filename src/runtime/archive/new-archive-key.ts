@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { lstat } from 'node:fs/promises';
 import path from 'node:path';
-import { describeError, hasCode } from '../../base/errors.ts';
+import { describeError, hasCode, hintOf } from '../../base/errors.ts';
+import type { Message } from '../../base/message.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { isPath } from '../../protocol/stores/store-kinds.ts';
 import { createFile } from '../machine/create-file.ts';
@@ -56,7 +57,7 @@ function listPlaces(options: LocationOptions): readonly ArchiveLocation[] {
 }
 
 async function assertMayGetKey(place: ArchiveLocation, file: string, clock: Clock): Promise<void> {
-  const refusal = (why: string, hint: string): StartError =>
+  const refusal = (why: string, hint: Message): StartError =>
     new StartError('secret-unreadable', `the key file ${file} does not exist, and none is created: ${why}`, {
       hint,
     });
@@ -70,10 +71,10 @@ async function assertMayGetKey(place: ArchiveLocation, file: string, clock: Cloc
       `${place.archive} holds an archive`,
       'Put that archive’s key there. A new key needs locations that are all empty.',
     );
-  if (found === 'unknown')
+  if (found !== 'absent')
     throw refusal(
-      `${place.archive} cannot be read, and may hold an archive`,
-      'Check the location and its credentials, and start again.',
+      `${place.archive} cannot be read, and may hold an archive (${describeError(found.failure)})`,
+      hintOf(found.failure, 'Check the location and its credentials, and start again.'),
     );
 }
 

@@ -1,10 +1,11 @@
-import { describeError, hintOf } from '../../base/errors.ts';
+import { describeError, hasCode, hintOf } from '../../base/errors.ts';
 import { secretProblem } from '../../text/secret-text.ts';
 import { StartError } from '../start-error.ts';
 import { readTextFile } from './text-file.ts';
 
 const PASSWORD_OPTION = '--etcd-password-file';
 const PASSWORD_CHARACTERS_MAX = 1024;
+const MUST_READ = 'The user that runs etcd-mesos must be able to read the file.';
 
 /**
  * Reads a secret from a file. On failure, rejects with a {@link StartError} (`secret-unreadable`). The error never
@@ -38,14 +39,17 @@ export async function readPassword(file: string): Promise<string> {
   );
 }
 
-/** Reads a text file that contains a secret. Rejects with a {@link StartError} (`secret-unreadable`) on failure. */
-export async function readSecretText(option: string, file: string): Promise<string> {
+/**
+ * Reads a text file that contains a secret. Rejects with a {@link StartError} (`secret-unreadable`) on failure.
+ * @param ifAbsent the advice if the file does not exist
+ */
+export async function readSecretText(option: string, file: string, ifAbsent = MUST_READ): Promise<string> {
   try {
     return await readTextFile(file);
   } catch (cause) {
     throw new StartError('secret-unreadable', `${file} (${option}) cannot be read: ${describeError(cause)}`, {
       cause,
-      hint: hintOf(cause, 'The user that runs etcd-mesos must be able to read the file.'),
+      hint: hintOf(cause, hasCode(cause, 'ENOENT') ? ifAbsent : MUST_READ),
     });
   }
 }
