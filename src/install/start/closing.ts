@@ -71,7 +71,11 @@ export function closingSteps(view: PublishedView, platform: Pick<Platform, 'comm
 }
 
 /** What closing an adopted cluster does not mend. */
-export function remainingRisks({ adoption, fingerprint, options }: Wanted): readonly string[] {
+export function remainingRisks({
+  adoption,
+  fingerprint,
+  options,
+}: Pick<Wanted, 'adoption' | 'fingerprint' | 'options'>): readonly string[] {
   if (adoption === undefined) return [];
 
   const isPlain = options.archive !== null && options.archiveKeyFile === null;
@@ -83,6 +87,10 @@ export function remainingRisks({ adoption, fingerprint, options }: Wanted): read
     ...when(
       isPlain && !options.declined.includes('archiveKeyFile'),
       `The backups in ${options.archive} are not encrypted. See docs/backup.md#encrypt-an-archive`,
+    ),
+    ...when(
+      options.user === 'root',
+      'The members run as root, and only a move gives them another user. See docs/migrate.md#from-a-running-etcd',
     ),
   ];
 }
