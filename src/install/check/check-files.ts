@@ -21,6 +21,8 @@ import { failureOf, type Judged, judged } from './check-line.ts';
 
 type Opener = (flag: string, file: string, options: SchedulerOptions, clock: Clock) => Promise<unknown>;
 
+const openText: Opener = (flag, file) => readSecretText(flag, file);
+
 const openProgram: Opener = async (flag, program) => {
   const file = await findExecutable(program);
   if (file === null) throw new Error(`${flag} cannot be run: ${describeMissing(program)}`);
@@ -68,7 +70,7 @@ export async function checkFiles(
     const flag = `--${optionSpec(key).name}`;
     try {
       if (key === 'apiRolesFile') lines.push(...(await ignoredRolesIn(flag, file)));
-      else await (OPENERS[key] ?? readSecretText)(flag, file, options, clock);
+      else await (OPENERS[key] ?? openText)(flag, file, options, clock);
     } catch (error) {
       lines.push(failureOf(error, option(flag)));
     }
