@@ -58,6 +58,8 @@ export async function prepareAdoption(
     throw cannotAdopt(service.name, 'it is being uninstalled', 'For a new cluster, leave out --adopt.');
 
   const wasKeyReadable = before.orderKeyFile === null && before.zkAuthFile === null;
+  const ownCas = record.tls?.authorities.filter(({ isGiven }) => !isGiven) ?? [];
+
   const { archive, archiveKeyFile, ...withoutArchive } = own;
   const hasArchive = before.archive !== null;
   // `scale` changes the size without the option.
@@ -74,6 +76,7 @@ export async function prepareAdoption(
     note: {
       cluster: record.cluster,
       readableKey: wasKeyReadable ? fingerprintOf(orderKey) : null,
+      readableCas: wasKeyReadable ? ownCas.map(({ id }) => id) : [],
       uid: service.uid,
     },
     remarks: [

@@ -12,6 +12,8 @@ const noteSchema = z.object({
   cluster: z.string(),
   /** The order key's fingerprint, if anyone could read that key. */
   readableKey: z.string().nullable(),
+  /** The IDs of the CAs whose keys anyone could read. */
+  readableCas: z.array(z.string()),
   /** The user of a process on this host, from whom the service takes the state and the backups. */
   uid: z.int().nullable(),
 });

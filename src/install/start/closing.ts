@@ -71,11 +71,10 @@ export function closingSteps(view: PublishedView, platform: Pick<Platform, 'comm
 }
 
 /** What closing an adopted cluster does not mend. */
-export function remainingRisks({
-  adoption,
-  fingerprint,
-  options,
-}: Pick<Wanted, 'adoption' | 'fingerprint' | 'options'>): readonly string[] {
+export function remainingRisks(
+  { adoption, fingerprint, options }: Pick<Wanted, 'adoption' | 'fingerprint' | 'options'>,
+  trustedCas: readonly { readonly id: string }[],
+): readonly string[] {
   if (adoption === undefined) return [];
 
   const isPlain = options.archive !== null && options.archiveKeyFile === null;
@@ -83,6 +82,10 @@ export function remainingRisks({
     ...when(
       adoption.readableKey === fingerprint,
       'Anyone who reached ZooKeeper could read the order key. Whoever has copied it can still read and destroy the data through the members’ supervisors, despite TLS. See docs/security.md#replace-a-readable-order-key',
+    ),
+    ...when(
+      trustedCas.some(({ id }) => adoption.readableCas.includes(id)),
+      'Anyone who reached ZooKeeper could read the CA’s key. Whoever has copied it can still make certificates that etcd accepts. See docs/security.md#replace-the-ca',
     ),
     ...when(
       isPlain && !options.declined.includes('archiveKeyFile'),

@@ -86,7 +86,8 @@ export async function startCluster(context: Context): Promise<void> {
   if (size !== null && size !== view.size)
     say(`warning: the cluster’s size is ${view.size}, but ${OPTIONS_FILE} has ${size}.`);
   await showStatus(platform, waiter);
-  for (const risk of remainingRisks(planned.seen.wanted)) say(`warning: ${risk}`);
+  for (const risk of remainingRisks(planned.seen.wanted, view.tls?.authorities ?? []))
+    say(`warning: ${risk}`);
   for (const line of nextSteps(view, platform, cluster.platformName)) say(line);
 }
 

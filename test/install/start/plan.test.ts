@@ -123,7 +123,7 @@ function accepted(plan: Plan | SetupError): Plan {
 }
 
 describe('a bare scheduler', () => {
-  const adoption = { cluster: 'adopted', readableKey: null, uid: null };
+  const adoption = { cluster: 'adopted', readableKey: null, readableCas: [], uid: null };
   const bare = { ...installed(null), acceptsToken: false, ...change('zk-auth-file', '') };
 
   test('is replaced by the directory that has adopted it, and does not return once it may be locked out', () => {
