@@ -41,7 +41,7 @@ export function startTrialScheduler(options: {
   const command = [process.execPath, programEntry(), 'scheduler', ...config, ...options.args];
   const child = spawnBound(command, options.environment);
   const errorLines: string[] = [];
-  const log = createWriteStream(options.logFile, { flags: 'a' });
+  const log = createWriteStream(options.logFile, { flags: 'a', mode: 0o600 });
   const listening = Promise.withResolvers<number>();
   onLines(child.stdout, (line) => {
     log.write(`${line}\n`);
