@@ -14,6 +14,7 @@ import { withBadDisks } from './bad-disks.ts';
 import type { MemberFate } from './fates.ts';
 import { PROBLEM_LENGTH_MAX } from './jobs.ts';
 import { newRecovery } from './new-recovery.ts';
+import { rejectsData } from './waiting.ts';
 
 /* Opens, advances and closes `record.recovery`. */
 
@@ -24,12 +25,15 @@ export function openRecovery(pass: Pass, fates: readonly MemberFate[], request: 
   const { record } = pass;
   const { freshId, wallMs } = pass.seen;
   const detectMs = Math.max(0, wallMs - (record.outage?.openedAtMs ?? wallMs));
+  // Of two disks with equal logs, the one listed first is the source. One that etcd rejects may have unseen damage too.
+  const listed = fates.toSorted((one, other) => Number(rejectsData(one)) - Number(rejectsData(other)));
+
   record.recovery = {
     ...newRecovery({ ...request, cluster: record.cluster, epoch: nextEpochOf(pass), freshId, wallMs }),
     ...request,
     step: rulesOf(request).steps[0],
     times: request.kind === 'quorum-loss' ? [{ step: 'detect', tookMs: detectMs }] : [],
-    members: fates.map(({ seat: { id, slot, hostname }, hasDisk, isElsewhere, fate, evidence }) => ({
+    members: listed.map(({ seat: { id, slot, hostname }, hasDisk, isElsewhere, fate, evidence }) => ({
       slot,
       seat: id,
       hostname,

@@ -28,10 +28,10 @@ const OTHER_CAUSES: readonly string[] = [
 class FailingWorld extends RecoveryWorld {
   line = '';
 
-  failWith(line: string): this {
+  failWith(line: string, slots: readonly string[] = ['etcd-1', 'etcd-2']): this {
     this.line = line;
-    this.cannotStart = ({ id }) => this.record.epoch.number === 1 && id !== 'seat-1';
-    for (const slot of ['etcd-1', 'etcd-2']) this.member(slot).phase = 'backing-off';
+    this.cannotStart = ({ slot }) => this.record.epoch.number === 1 && slots.includes(slot);
+    for (const slot of slots) this.member(slot).phase = 'backing-off';
     return this;
   }
 
@@ -74,6 +74,15 @@ describe('a majority that cannot start', () => {
 
     world.untilEpoch(2);
     expect(world.report?.result?.loss.kind).toBe('possible');
+  });
+
+  test('is rebuilt from the disk that etcd accepts, if the logs are equal', () => {
+    const world = new FailingWorld().failWith('fatal error: fault', ['etcd-0', 'etcd-1']);
+
+    world.run(58_000);
+    world.untilEpoch(2);
+
+    expect(world.report?.result).toMatchObject({ sourceSeat: 'seat-3', loss: { kind: 'complete' } });
   });
 
   test('does not wait for a disk that can add no write', () => {
