@@ -5,6 +5,7 @@ import type { Disruption } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { describeDisruption, HANDOVER_MS_MAX } from '../../reconcile/cluster/disruption.ts';
 import type { ClusterHealth, Decision } from '../../reconcile/decision.ts';
+import { waitsForRoom } from '../../reconcile/in-service.ts';
 import type { Observation, TaskEvidence } from '../../reconcile/observation.ts';
 import { activity, onlyIn } from './activity-parts.ts';
 import { recoveryChanges } from './recovery-activities.ts';
@@ -185,10 +186,10 @@ function disruptionChanges(before: ClusterRecord, after: ClusterRecord): readonl
 }
 
 /** Whether the disruption achieved its goal, such as launching a new task or stopping etcd. */
-function wasDone(disruption: Disruption, { seats }: ClusterRecord): boolean {
+function wasDone(disruption: Disruption, record: ClusterRecord): boolean {
   const { kind, begun, seat: id, task, handoverMs } = disruption;
-  const seat = seats.find((one) => one.id === id);
-  if (seat === undefined || seat.lost !== null) return false;
+  const seat = record.seats.find((one) => one.id === id);
+  if (seat === undefined || (seat.lost !== null && !waitsForRoom(record, seat))) return false;
   switch (kind) {
     case 'restart':
     case 'update':

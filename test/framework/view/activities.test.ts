@@ -36,6 +36,19 @@ describe('the activity log', () => {
     expect(lines).toEqual([expect.stringContaining(` is ${end} (pod restart)`)]);
   });
 
+  test.each([
+    ['moved', 'done'],
+    ['agent-gone', 'cancelled'],
+  ] as const)('reports the defragmentation of a voter that is to leave (%s) as %s', (cause, end) => {
+    const leaving = seat({ lost: { cause, message: 'it has to leave' } });
+    const epoch = { ...rests.epoch, voters: [leaving.id] };
+    const before = { ...during({ kind: 'defragment' }), seats: [leaving], epoch };
+
+    const lines = linesOf(before, { ...before, disruption: null });
+
+    expect(lines).toEqual([expect.stringContaining(` is ${end} `)]);
+  });
+
   test('reports when a member is paused and resumed', () => {
     const down = { ...rests, seats: [seat({ paused })] };
     expect(linesOf(rests, down)).toEqual(['etcd-0: etcd is being stopped (paused by alice)']);
