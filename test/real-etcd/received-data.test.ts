@@ -18,8 +18,9 @@ const STEP_MS_MAX = 60_000;
 /** etcd keeps 5000 entries before its last snapshot. A new member that needs an older one gets a snapshot. */
 const WRITES = 5_200;
 const WRITERS = 100;
-/** Less than the database. */
-const TRICKLE_BYTES = 32 * 1024;
+const VALUE = 'v'.repeat(200);
+/** Far less than the database, and several times the 32 KiB that etcd collects before it writes to the file. */
+const TRICKLE_BYTES = 256 * 1024;
 
 const soon = (): AbortSignal => AbortSignal.timeout(10_000);
 const urlOf = (port: number): string => `http://127.0.0.1:${port}`;
@@ -98,7 +99,7 @@ describe.each(etcdBinaries())('etcd $version.text', (binary) => {
     expect(await leader.isEmpty(), 'with log entries, but no snapshot').toBe(false);
 
     for (let written = 0; written < WRITES; written += WRITERS)
-      await Promise.all(Array.from({ length: WRITERS }, () => keys.put('key', 'value', soon())));
+      await Promise.all(Array.from({ length: WRITERS }, () => keys.put('key', VALUE, soon())));
     await until('the addition', STEP_MS_MAX, () => cluster.memberAddLearner(urlOf(closed), soon()));
     const second = { name: 'second', peerUrl: urlOf(closed), listenPort, clientUrl: urlOf(learnerClient) };
     const learner = await start(context, binary, [second, first]);
