@@ -1,7 +1,7 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, mkdtemp, readFile, rm, symlink } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { tmpdir, userInfo } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -84,7 +84,6 @@ test('the npm package contains no extra files, and runs as the Marathon app in d
   const {
     ETCD_MESOS_ZK_FRAMEWORK_PERSIST: _state,
     ETCD_MESOS_ZK_AUTH_FILE: _auth,
-    ETCD_MESOS_USER: _user,
     ...environment
   } = (JSON.parse(text.replaceAll('/etc/etcd-mesos-etcd', kept)) as { env: Record<string, string> }).env;
   const token = (await readFile(path.join(kept, 'admin.token'), 'utf8')).trim();
@@ -100,6 +99,7 @@ test('the npm package contains no extra files, and runs as the Marathon app in d
       ...SMALL,
       ETCD_MESOS_MASTER: cluster.masterUrl,
       ETCD_MESOS_LISTEN: '127.0.0.1',
+      ETCD_MESOS_USER: userInfo().username,
     },
   });
   // The local Mesos cannot run the app's image, so the members fall back to the tarball.

@@ -8,7 +8,7 @@ test.each([
   {
     seed: 1,
     trouble: 'a full database, and a disk that no agent has',
-    situation: [/a quota of 64 MiB and a disk of 25000 MiB/, /disarm/, REMOVED],
+    situation: [/a quota of 64 MiB and a disk of 19800 MiB/, /disarm/, REMOVED],
   },
   {
     seed: 4,
