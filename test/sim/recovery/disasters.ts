@@ -159,13 +159,19 @@ export const DISASTERS: Readonly<Record<DisasterName, Disaster>> = {
     sizes: WITH_SURVIVORS,
     ends: ['automatic', 'approved'],
     strike: async (scene) => {
-      const { world, majority, say } = scene;
+      const { world, random, majority, say } = scene;
       separate(scene, majority);
       say('their supervisors are killed and their agents drained, but etcd keeps running');
       for (const host of majority) {
         world.killSupervisor(host, { orphan: true });
         await world.drain(host);
       }
+      if (random.chance(0.5)) return;
+
+      // Only then would the scheduler act alone, if it overlooked them (rule E10).
+      say('an operator takes the drained hosts for empty, and marks their agents gone');
+      await world.run(random.between(1_000, 5_000));
+      for (const host of majority) await world.markGone(world.agentIdOf(host));
     },
   },
   'lagging-survivor': {
