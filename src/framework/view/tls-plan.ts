@@ -21,9 +21,7 @@ export function tlsPlan(
     phaseOf(
       name,
       'serial',
-      slotsOf(record).map((slot) =>
-        step(stepName(slot), statusOf(record, observation, slot, isDone), what),
-      ),
+      slotsOf(record).map((slot) => step(stepName(slot), statusOf(record, observation, slot, isDone), what)),
     );
   const phases = [
     ...(isRotating(tls) ? rotationPhases(tls, round) : reloadPhases(tls, round)),
