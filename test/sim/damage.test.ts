@@ -112,3 +112,12 @@ test.each([
 ])('only damaged members are replaced if $discovery', async ({ seed, situation }) => {
   await expectSituation({ seed, scenario: 'damage' }, situation);
 });
+
+test('a damaged member that boots first after a power cut does not keep the intact ones down', async () => {
+  await expectSituation({ seed: 133_372, scenario: 'faults' }, [
+    /the data of 10\.0\.0\.1 is damaged/,
+    /the power fails/,
+    /etcd-1: start etcd \(resume, unchecked\)/,
+    /etcd-0: its reservation on \S+ was abandoned its data differs/,
+  ]);
+});

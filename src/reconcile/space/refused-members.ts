@@ -79,12 +79,24 @@ function isWanted(scene: Scene, { id }: DraftSeat, status: MemberStatus): boolea
   // A comparison decides nothing unless a majority takes part beside the member that differs.
   const quorum = quorumOf(membership?.set.voters.size ?? pass.record.size);
   const mayDecide = present > Math.max(quorum, doubt.refused[id] ?? 0);
-  if (membership === null)
-    return (isDecided || mayDecide) && witnessesOf(pass).every(({ probe }) => probe.leaderId === null);
+  if (membership === null) {
+    const isWorthTrying = doubt.refused[id] === 0 && present + countAwaitingQuorum(scene) > quorum;
+    const hasNoLeader = witnessesOf(pass).every(({ probe }) => probe.leaderId === null);
+    return (isDecided || mayDecide || isWorthTrying) && hasNoLeader;
+  }
   if (id === doubt.trusted) return true;
   if (isCleared(verdict, id)) return makeSourceLead(pass, membership);
   if (!mayDecide || verdict === null || id === question.refused?.seat.id) return false;
   return isDecided ? makeSourceLead(pass, membership) : !isFarBehind(membership, status);
+}
+
+/** An etcd that has started without a quorum answers nobody, but will take part in a comparison once there is one. */
+function countAwaitingQuorum({ pass, doubt }: Scene): number {
+  return pass.record.seats.filter((seat) => {
+    const status = freshStatus(pass, seat);
+    const isMute = status?.phase === 'running' && status.probe === null && status.etcd?.servesPeers === true;
+    return isMute && !(seat.id in doubt.refused) && !isCorrupt(seat);
+  }).length;
 }
 
 function isFarBehind({ contact }: Membership, { floor }: MemberStatus): boolean {
