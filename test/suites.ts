@@ -209,7 +209,7 @@ export const SUITES: readonly Suite[] = [
     ],
   }),
   scenarios('archive', 'long', {
-    covers: ['backup', 'undo', 'cli/backup', 'framework/archiving', 'runtime/archive'],
+    covers: ['backup', 'undo', 'cli/backup', 'archiving', 'framework/archiving', 'runtime/archive'],
   }),
   scenarios('archive/ailing-locations', 'long', {
     maxConcurrency: 2,
@@ -220,7 +220,7 @@ export const SUITES: readonly Suite[] = [
     timeoutMin: 30,
     maxConcurrency: 3,
     tools: ['kubernetes', 'networking', 'ca-tools', 'systemd'],
-    covers: ['backup/follow', 'cli/help', 'follower', 'framework/archiving'],
+    covers: ['backup/follow', 'cli/help', 'follower', 'archiving'],
   }),
   scenarios('drills/cluster', 'long', {
     covers: ['drills', 'cli/drill', 'framework/drills', 'reconcile/drills', 'runtime/drills'],

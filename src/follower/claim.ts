@@ -1,3 +1,6 @@
+import { settleSpool } from '../archiving/kept-spool.ts';
+import { lookAtSpool } from '../archiving/places.ts';
+import { type OwnEpochs, ownEpochsOf } from '../archiving/takeover.ts';
 import { ARCHIVER_LIMITS } from '../backup/archiver/archiver-limits.ts';
 import { withWaiting } from '../backup/archiver/spool-overlay.ts';
 import { laterOf } from '../backup/backend/revision-key.ts';
@@ -10,9 +13,6 @@ import { putSign } from '../backup/log/sign-of-life.ts';
 import { keepEndMark } from '../backup/log/watch-mark.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
-import { settleSpool } from '../framework/archiving/kept-spool.ts';
-import { lookAtSpool } from '../framework/archiving/places.ts';
-import { type OwnEpochs, ownEpochsOf } from '../framework/archiving/takeover.ts';
 import { createPlaces, findNewestEpoch, type NewestEpoch } from './followed-archive.ts';
 import type { FollowerContext } from './follower-ports.ts';
 

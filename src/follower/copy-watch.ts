@@ -1,3 +1,6 @@
+import type { PlaceAccess } from '../archiving/archive-access.ts';
+import { archiveIn } from '../archiving/places.ts';
+import { ownEpochsOf } from '../archiving/takeover.ts';
 import { isCopied } from '../backup/copy/copied-log.ts';
 import { compareEpoch, hasOwnWrites } from '../backup/copy/epoch-relation.ts';
 import { completeEndPin, readEndPins } from '../backup/follow/end-pins.ts';
@@ -10,9 +13,6 @@ import { backoffMs } from '../base/backoff.ts';
 import { orAborted, withDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
 import { findWriter, WATCH_MS_MAX } from '../framework/adoption/living-writer.ts';
-import type { PlaceAccess } from '../framework/archiving/archive-access.ts';
-import { archiveIn } from '../framework/archiving/places.ts';
-import { ownEpochsOf } from '../framework/archiving/takeover.ts';
 import type { Claim } from './claim.ts';
 import type { FollowerContext } from './follower-ports.ts';
 

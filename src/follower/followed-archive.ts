@@ -1,3 +1,7 @@
+import type { PlaceAccess } from '../archiving/archive-access.ts';
+import { preferredFormat } from '../archiving/format-choice.ts';
+import { archiveIn, openPlace, type Place } from '../archiving/places.ts';
+import { openKnown } from '../archiving/store-opening.ts';
 import { isCopied } from '../backup/copy/copied-log.ts';
 import { ArchiveError } from '../backup/errors.ts';
 import { FOLLOWER_PREFIX, isFollowed } from '../backup/follow/follower-names.ts';
@@ -6,10 +10,6 @@ import { type Archive, createArchive, type Epoch, scanEpochs } from '../backup/l
 import { lastHeaderOf } from '../backup/log/log-end.ts';
 import type { ArchiveStore } from '../backup/store/store-port.ts';
 import { option, sentences } from '../base/message.ts';
-import type { PlaceAccess } from '../framework/archiving/archive-access.ts';
-import { preferredFormat } from '../framework/archiving/format-choice.ts';
-import { archiveIn, openPlace, type Place } from '../framework/archiving/places.ts';
-import { openKnown } from '../framework/archiving/store-opening.ts';
 import { FollowError, type FollowerOptions, type FollowerState } from './follower-ports.ts';
 
 /* Opens the locations for a follower. It has no cluster record, so the archive itself says whose it is. */

@@ -1,11 +1,11 @@
+import { type ArchiveHost, HostPasses, type OpenedArchive } from '../archiving/host.ts';
+import { targetIn, writtenBy } from '../archiving/store-opening.ts';
+import { ownEpochsOf } from '../archiving/takeover.ts';
 import { beginCopiedEpoch } from '../backup/copy/epoch-copier.ts';
 import { openCopyAlone } from '../backup/copy/open-copy.ts';
 import { ArchiveError } from '../backup/errors.ts';
 import { readLastInFull, unlessDamaged } from '../backup/follow/history-end.ts';
 import { lastHeaderOf } from '../backup/log/log-end.ts';
-import { type ArchiveHost, HostPasses, type OpenedArchive } from '../framework/archiving/host.ts';
-import { targetIn, writtenBy } from '../framework/archiving/store-opening.ts';
-import { ownEpochsOf } from '../framework/archiving/takeover.ts';
 import type { Claim } from './claim.ts';
 import { createPlaces, openKnownArchive } from './followed-archive.ts';
 import type { FollowerContext } from './follower-ports.ts';

@@ -1,9 +1,9 @@
+import type { ArchiveAccess } from '../archiving/archive-access.ts';
+import type { ArchivingOptions } from '../archiving/shared.ts';
 import type { EndPinOptions } from '../backup/follow/end-pins.ts';
 import type { FollowedCluster, FollowedClusterOptions } from '../backup/follow/followed-cluster.ts';
 import { CodedError } from '../base/errors.ts';
 import type { Ids } from '../base/ports.ts';
-import type { ArchiveAccess } from '../framework/archiving/archive-access.ts';
-import type { ArchivingOptions } from '../framework/archiving/shared.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 
 /** What a follower keeps on its own disk. Losing it loses no backup. */

@@ -1,3 +1,5 @@
+import { SIGN_MS } from '../archiving/life-keeper.ts';
+import type { TakenFull } from '../archiving/verified-fulls.ts';
 import { ArchiveError, isKeyError } from '../backup/errors.ts';
 import { readEndPins } from '../backup/follow/end-pins.ts';
 import { FollowedCluster } from '../backup/follow/followed-cluster.ts';
@@ -10,8 +12,6 @@ import { DeadlineError, orAborted, withDeadline } from '../base/deadline.ts';
 import { formatAge } from '../base/duration.ts';
 import { CodedError, describeError, hasCode } from '../base/errors.ts';
 import { findWriter, WATCH_MS } from '../framework/adoption/living-writer.ts';
-import { SIGN_MS } from '../framework/archiving/life-keeper.ts';
-import type { TakenFull } from '../framework/archiving/verified-fulls.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { FollowerView } from '../protocol/api/follower-view.ts';
 import {

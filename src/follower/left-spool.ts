@@ -1,3 +1,6 @@
+import { appendStretches, settleSpool } from '../archiving/kept-spool.ts';
+import { archiveIn } from '../archiving/places.ts';
+import { ownEpochsOf } from '../archiving/takeover.ts';
 import { belongsTo, type FoundFile, readSpoolFiles, type Stretch } from '../backup/archiver/spool-files.ts';
 import { laterOf } from '../backup/backend/revision-key.ts';
 import { completeEndPins } from '../backup/follow/end-pins.ts';
@@ -9,9 +12,6 @@ import { withDeadline } from '../base/deadline.ts';
 import { HOUR_MS } from '../base/duration.ts';
 import { describeError } from '../base/errors.ts';
 import { findWriter } from '../framework/adoption/living-writer.ts';
-import { appendStretches, settleSpool } from '../framework/archiving/kept-spool.ts';
-import { archiveIn } from '../framework/archiving/places.ts';
-import { ownEpochsOf } from '../framework/archiving/takeover.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import { fenceLog } from './claim.ts';
 import { findNewestEpoch, type NewestEpoch } from './followed-archive.ts';

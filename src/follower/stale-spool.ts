@@ -1,9 +1,9 @@
+import { lookAtSpool } from '../archiving/places.ts';
 import { belongsTo, readSpoolFiles, type Stretch } from '../backup/archiver/spool-files.ts';
 import { laterOf } from '../backup/backend/revision-key.ts';
 import { readHistoryEnd, readLoggedUpTo } from '../backup/follow/history-end.ts';
 import { type EtcdEvent, readEvent } from '../backup/format/events.ts';
 import { type Archive, scanEpochs } from '../backup/log/archive.ts';
-import { lookAtSpool } from '../framework/archiving/places.ts';
 import type { FollowerContext } from './follower-ports.ts';
 
 /**

@@ -1,3 +1,7 @@
+import type { ArchiveAccess } from '../archiving/archive-access.ts';
+import type { ClusterFacts } from '../archiving/host.ts';
+import { SIGN_MS } from '../archiving/life-keeper.ts';
+import { Upkeep } from '../archiving/upkeep.ts';
 import { checkedClient } from '../backup/follow/checked-client.ts';
 import { completeEndPins, readEndPins } from '../backup/follow/end-pins.ts';
 import { readRaftPosition } from '../backup/follow/raft-position.ts';
@@ -5,10 +9,6 @@ import { reopenArchive } from '../backup/log/archive.ts';
 import type { Pin } from '../backup/log/stored-retention.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
-import type { ArchiveAccess } from '../framework/archiving/archive-access.ts';
-import type { ClusterFacts } from '../framework/archiving/host.ts';
-import { SIGN_MS } from '../framework/archiving/life-keeper.ts';
-import { Upkeep } from '../framework/archiving/upkeep.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { EndPin } from '../protocol/api/follower-view.ts';
 import { type Claim, storePosition } from './claim.ts';

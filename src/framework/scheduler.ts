@@ -1,3 +1,5 @@
+import type { ArchiveAccess } from '../archiving/archive-access.ts';
+import type { TakenFull } from '../archiving/verified-fulls.ts';
 import { archiveEndsOf } from '../assessment/archive-status.ts';
 import { describeError } from '../base/errors.ts';
 import {
@@ -28,9 +30,7 @@ import type { Admission } from './adoption/first-start.ts';
 import { createFirstStartCheck } from './adoption/first-start-check.ts';
 import { createLateSeatSearch } from './adoption/late-seats.ts';
 import type { OldClusterPorts } from './adoption/old-cluster.ts';
-import type { ArchiveAccess } from './archiving/archive-access.ts';
 import { type Archiving, ConfiguredArchiving, NO_ARCHIVING } from './archiving/archiving.ts';
-import type { TakenFull } from './archiving/verified-fulls.ts';
 import { createCommandQueue } from './command-queue.ts';
 import { frameworkInfoOf, type SchedulerConfig } from './config.ts';
 import { createDrillKeeper, type Drills } from './drills/drill-keeper.ts';

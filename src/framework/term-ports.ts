@@ -1,3 +1,4 @@
+import type { PlaceAccess } from '../archiving/archive-access.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../backup/store/store-port.ts';
 import { orAborted } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
@@ -5,7 +6,6 @@ import { type HttpRequest, HttpTransportError, type StateStore, StateStoreError 
 import { SCHEDULER_PATH } from '../mesos/scheduler-stream.ts';
 import { MembersError } from '../protocol/members-port.ts';
 import { type Authorities, AuthorityError } from '../protocol/tls/authority.ts';
-import type { PlaceAccess } from './archiving/archive-access.ts';
 import type { SchedulerPorts } from './scheduler.ts';
 
 /** A scheduler's term: the period during which it is the active scheduler. */

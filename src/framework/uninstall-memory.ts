@@ -1,8 +1,8 @@
 import * as z from 'zod';
+import type { ArchiveAccess } from '../archiving/archive-access.ts';
 import { jsonOf } from '../base/body.ts';
 import { type Clock, StateStoreError, type UninstallNote } from '../base/ports.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
-import type { ArchiveAccess } from './archiving/archive-access.ts';
 import type { SchedulerConfig } from './config.ts';
 import type { RecoveryPorts } from './recovery/recovery-ports.ts';
 

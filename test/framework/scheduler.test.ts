@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import type { ArchiveAccess } from '../../src/archiving/archive-access.ts';
 import { beginEpoch, createArchive } from '../../src/backup/log/archive.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../src/backup/store/store-port.ts';
 import { renderStatus } from '../../src/cli/status/status-table.ts';
-import type { ArchiveAccess } from '../../src/framework/archiving/archive-access.ts';
 import type { SchedulerConfig } from '../../src/framework/config.ts';
 import { ownershipOf, reservationLabels } from '../../src/framework/mesos/labels.ts';
 import type { InitialSnapshot } from '../../src/framework/recovery/recovery-ports.ts';

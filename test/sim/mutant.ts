@@ -68,8 +68,8 @@ export interface Modules {
   'src/framework/placement/maintenance-rule.ts': typeof import('../../src/framework/placement/maintenance-rule.ts');
   'src/framework/record-keeper.ts': typeof import('../../src/framework/record-keeper.ts');
   'src/framework/take-over.ts': typeof import('../../src/framework/take-over.ts');
-  'src/framework/archiving/kept-spool.ts': { appendStretches(): Promise<void> };
-  'src/framework/archiving/takeover.ts': typeof import('../../src/framework/archiving/takeover.ts');
+  'src/archiving/kept-spool.ts': { appendStretches(): Promise<void> };
+  'src/archiving/takeover.ts': typeof import('../../src/archiving/takeover.ts');
   'src/framework/view/warnings.ts': { stallWarnings(snapshot: SchedulerSnapshot): readonly unknown[] };
   'src/member/cluster-orders.ts': { promote(): Promise<void> };
   'src/member/member-decisions.ts': typeof import('../../src/member/member-decisions.ts');

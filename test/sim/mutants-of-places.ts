@@ -20,7 +20,7 @@ export const PLACE_MUTANTS: readonly Mutant[] = [
     about: 'a recovery offers the data of a later epoch that another cluster has started',
     scenario: 'second-site',
     replace: {
-      'src/framework/archiving/takeover.ts': {
+      'src/archiving/takeover.ts': {
         ownEpochsOf: (original) => (archive, last) => ({ ...original(archive, last), store: archive.store }),
       },
     },
@@ -70,7 +70,7 @@ export const PLACE_MUTANTS: readonly Mutant[] = [
     about: 'the spool of an epoch that has ended is deleted, and not archived',
     scenario: 'spool-left-behind',
     replace: {
-      'src/framework/archiving/kept-spool.ts': { appendStretches: () => () => Promise.resolve() },
+      'src/archiving/kept-spool.ts': { appendStretches: () => () => Promise.resolve() },
       'src/reconcile/places/last-copies.ts': { objectionToDroppingSpool: () => () => null },
     },
   },

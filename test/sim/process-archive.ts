@@ -1,6 +1,6 @@
+import type { ArchiveAccess, PlaceAccess } from '../../src/archiving/archive-access.ts';
 import type { ArchiveStore } from '../../src/backup/store/store-port.ts';
 import type { StreamClient } from '../../src/etcd/port.ts';
-import type { ArchiveAccess, PlaceAccess } from '../../src/framework/archiving/archive-access.ts';
 import type { CrashPoint } from './crash-point.ts';
 import type { KillableProcess } from './killable-process.ts';
 

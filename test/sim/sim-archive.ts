@@ -1,3 +1,4 @@
+import type { ArchiveAccess } from '../../src/archiving/archive-access.ts';
 import { ArchiveError } from '../../src/backup/errors.ts';
 import { beginEpoch, createArchive } from '../../src/backup/log/archive.ts';
 import {
@@ -9,7 +10,6 @@ import {
 } from '../../src/backup/store/store-port.ts';
 import { retain } from '../../src/backup/upkeep/retention.ts';
 import type { Clock } from '../../src/base/ports.ts';
-import type { ArchiveAccess } from '../../src/framework/archiving/archive-access.ts';
 import { scheduleOf } from '../../src/protocol/options/schedule.ts';
 import { BUCKET_CAPABILITIES, DIRECTORY_CAPABILITIES } from '../../src/protocol/stores/capabilities.ts';
 import { createMemoryWorkDirectory } from '../backup/memory-work-directory.ts';

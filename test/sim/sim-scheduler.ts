@@ -1,5 +1,5 @@
+import type { ArchiveAccess } from '../../src/archiving/archive-access.ts';
 import type { Clock, HttpTransport, Ids, Leadership, Logger, Random } from '../../src/base/ports.ts';
-import type { ArchiveAccess } from '../../src/framework/archiving/archive-access.ts';
 import type { SchedulerConfig } from '../../src/framework/config.ts';
 import {
   createScheduler,

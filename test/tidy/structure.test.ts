@@ -15,7 +15,7 @@ test('each folder of reconcile/ imports only from those that the specification l
   expect(importsAgainst(order, [upwards, unlisted])).toHaveLength(2);
 });
 
-test.for(['src/framework/archiving/', 'src/cli/history/'])(
+test.for(['src/archiving/', 'src/framework/archiving/', 'src/cli/history/'])(
   'no circle of imports goes through %s',
   (folder) => {
     expect(circlesThrough(folder, files)).toEqual([]);
@@ -23,7 +23,7 @@ test.for(['src/framework/archiving/', 'src/cli/history/'])(
       { path: `${folder}a.ts`, text: `import { b } from '../b.ts';` },
       {
         path: folder.replace(/\w+\/$/, 'b.ts'),
-        text: `import type { A } from './${folder.split('/')[2]}/a.ts';`,
+        text: `import type { A } from './${folder.split('/').at(-2)}/a.ts';`,
       },
     ];
     expect(circlesThrough(folder, circle)).toHaveLength(1);

@@ -1,3 +1,5 @@
+import type { ArchiveAccess } from '../../archiving/archive-access.ts';
+import { type Look, lookAt, ONLY_READS, type Place, placesIn } from '../../archiving/places.ts';
 import { isFollowed } from '../../backup/follow/follower-names.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { joinMessages, option, sentences } from '../../base/message.ts';
@@ -14,8 +16,6 @@ import {
 import { BY_BOOTSTRAP_RESTORE, newRecovery } from '../../reconcile/recovery/new-recovery.ts';
 import { tlsFromArchive } from '../../reconcile/tls/archived-state.ts';
 import { newTlsRecord } from '../../reconcile/tls/wanted-state.ts';
-import type { ArchiveAccess } from '../archiving/archive-access.ts';
-import { type Look, lookAt, ONLY_READS, type Place, placesIn } from '../archiving/places.ts';
 import type { SchedulerConfig } from '../config.ts';
 import type { RecoveryPorts } from '../recovery/recovery-ports.ts';
 import { SchedulerError } from '../scheduler-error.ts';

@@ -1,3 +1,4 @@
+import { SIGN_MS } from '../../archiving/life-keeper.ts';
 import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
 import { readSign, type SignOfLife } from '../../backup/log/sign-of-life.ts';
@@ -7,7 +8,6 @@ import { joinMessages, option, sentences } from '../../base/message.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { runningClock } from '../../base/running-clock.ts';
 import { WATCHING } from '../../protocol/released-sentences.ts';
-import { SIGN_MS } from '../archiving/life-keeper.ts';
 import type { OnWait } from './first-start.ts';
 
 /** Long enough for one sign of life to be late or lost. */

@@ -1,3 +1,4 @@
+import type { Look } from '../../archiving/places.ts';
 import { readUninstallEnd, type UninstallEnd } from '../../backup/log/uninstall-end.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
@@ -6,7 +7,6 @@ import { highestUint64 } from '../../protocol/identifiers.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Outage } from '../../protocol/record/recovery.ts';
 import { slotsOf } from '../../reconcile/pass.ts';
-import type { Look } from '../archiving/places.ts';
 
 interface Ports {
   readonly clock: Clock;

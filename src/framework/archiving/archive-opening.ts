@@ -1,3 +1,10 @@
+import { type FormatOptions, formatForNew } from '../../archiving/format-choice.ts';
+import type { ArchiveHost, OpenedArchive } from '../../archiving/host.ts';
+import { settleSpool } from '../../archiving/kept-spool.ts';
+import { ownArchiveIn, type Place } from '../../archiving/places.ts';
+import type { ArchivingOptions } from '../../archiving/shared.ts';
+import { openKnown, targetIn, writtenBy } from '../../archiving/store-opening.ts';
+import { findTakeover } from '../../archiving/takeover.ts';
 import { openCopyAlone } from '../../backup/copy/open-copy.ts';
 import { ArchiveError, isDamage } from '../../backup/errors.ts';
 import type { EpochDocument } from '../../backup/format/documents.ts';
@@ -8,14 +15,7 @@ import type { Clock } from '../../base/ports.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { isForeignEpoch } from '../../reconcile/places/best-place.ts';
 import { dropCancelledFulls } from './final-full.ts';
-import { type FormatOptions, formatForNew } from './format-choice.ts';
-import type { ArchiveHost, OpenedArchive } from './host.ts';
-import { settleSpool } from './kept-spool.ts';
 import type { Passes } from './passes.ts';
-import { ownArchiveIn, type Place } from './places.ts';
-import type { ArchivingOptions } from './shared.ts';
-import { openKnown, targetIn, writtenBy } from './store-opening.ts';
-import { findTakeover } from './takeover.ts';
 
 /*
  * Opens a place for a scheduler. The archive's ID is saved in the cluster record before the archive is created. If the

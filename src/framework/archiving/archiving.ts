@@ -1,3 +1,17 @@
+import type { PlaceWatch } from '../../archiving/archive-window.ts';
+import {
+  isBorrowed,
+  type Look,
+  lookAt,
+  lookAtSpool,
+  ONLY_READS,
+  type Place,
+  placesIn,
+  withoutOtherHistory,
+} from '../../archiving/places.ts';
+import type { ArchivingOptions } from '../../archiving/shared.ts';
+import { Upkeep } from '../../archiving/upkeep.ts';
+import type { TakenFull } from '../../archiving/verified-fulls.ts';
 import type { ArchiverStatus } from '../../backup/archiver/archiver-status.ts';
 import { laterOf } from '../../backup/backend/revision-key.ts';
 import { ArchiveError } from '../../backup/errors.ts';
@@ -13,25 +27,11 @@ import { PLACE_WORDS, type SeenPlace } from '../../reconcile/places/sight.ts';
 import type { OnWait } from '../adoption/first-start.ts';
 import { awaitEmptyPlaces } from '../adoption/initial-data.ts';
 import type { AfterPass } from '../after-pass.ts';
-import type { PlaceWatch } from './archive-window.ts';
 import { ClosingWork } from './closing.ts';
 import { cancelledRestores } from './final-full.ts';
 import { type ArchivePass, deriveFacts } from './passes.ts';
-import {
-  isBorrowed,
-  type Look,
-  lookAt,
-  lookAtSpool,
-  ONLY_READS,
-  type Place,
-  placesIn,
-  withoutOtherHistory,
-} from './places.ts';
 import { placeWith } from './restore-place.ts';
 import { createSchedulerHost, type SchedulerHost } from './scheduler-host.ts';
-import type { ArchivingOptions } from './shared.ts';
-import { Upkeep } from './upkeep.ts';
-import type { TakenFull } from './verified-fulls.ts';
 
 /* The scheduler's one door to its backups: their `Upkeep`, and what a recovery reads through `places.ts`. */
 

@@ -1,3 +1,6 @@
+import type { PlaceKeeper } from '../../archiving/place-keeper.ts';
+import { lookAt, lookAtSpool, unreadable } from '../../archiving/places.ts';
+import type { Upkeep } from '../../archiving/upkeep.ts';
 import type { ArchiverStatus } from '../../backup/archiver/archiver-status.ts';
 import { laterOf } from '../../backup/backend/revision-key.ts';
 import type { Archive } from '../../backup/log/archive.ts';
@@ -8,9 +11,6 @@ import { runningClock } from '../../base/running-clock.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { type LastWrites, uninstallAlarmOf } from '../../protocol/record/last-writes.ts';
 import type { Closing, LocationEnd, SpoolEnd } from '../../reconcile/observation.ts';
-import type { PlaceKeeper } from './place-keeper.ts';
-import { lookAt, lookAtSpool, unreadable } from './places.ts';
-import type { Upkeep } from './upkeep.ts';
 
 /* Fences the cluster for an uninstall, and reads what the places really restore. `seats/last-writes.ts` decides. */
 

@@ -1,3 +1,6 @@
+import type { ArchiveAccess } from '../../archiving/archive-access.ts';
+import { type ClusterFacts, HostPasses } from '../../archiving/host.ts';
+import { hasDataFor } from '../../archiving/places.ts';
 import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
 import type { UninstallEnd } from '../../backup/log/uninstall-end.ts';
 import { highestUint64 } from '../../protocol/identifiers.ts';
@@ -11,9 +14,6 @@ import type { Decision } from '../../reconcile/decision.ts';
 import { hidesStatus } from '../../reconcile/members/etcd-authentication.ts';
 import type { Observation } from '../../reconcile/observation.ts';
 import { votersToRead } from '../members/voters-to-read.ts';
-import type { ArchiveAccess } from './archive-access.ts';
-import { type ClusterFacts, HostPasses } from './host.ts';
-import { hasDataFor } from './places.ts';
 
 export interface ArchivePass {
   readonly record: ClusterRecord;

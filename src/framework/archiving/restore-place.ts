@@ -1,3 +1,4 @@
+import { type Place, requireArchive } from '../../archiving/places.ts';
 import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
 import { lossOfData } from '../../backup/log/full.ts';
 import { isDataError } from '../../backup/recovery/unusable-source.ts';
@@ -5,7 +6,6 @@ import { RestoreError } from '../../backup/restore/restore-error.ts';
 import { planRestore, type RestorePlan } from '../../backup/restore/restore-plan.ts';
 import type { RestoreTarget } from '../../backup/restore/restore-target.ts';
 import { describeError, hintOf } from '../../base/errors.ts';
-import { type Place, requireArchive } from './places.ts';
 
 const COPY_OPEN_MS = 10_000;
 

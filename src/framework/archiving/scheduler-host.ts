@@ -1,12 +1,12 @@
+import type { ArchiveHost } from '../../archiving/host.ts';
+import { placesIn } from '../../archiving/places.ts';
+import type { ArchivingOptions } from '../../archiving/shared.ts';
 import { ARCHIVER_LIMITS } from '../../backup/archiver/archiver-limits.ts';
 import { type HeadStart, startHeadStart } from '../../backup/archiver/head-start.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { timesOf } from '../../reconcile/clocks.ts';
 import { openCopyToFeed, openOwnArchive } from './archive-opening.ts';
-import type { ArchiveHost } from './host.ts';
 import { Passes } from './passes.ts';
-import { placesIn } from './places.ts';
-import type { ArchivingOptions } from './shared.ts';
 
 export interface SchedulerHost extends ArchiveHost {
   readonly passes: Passes;

@@ -1,7 +1,7 @@
+import type { ArchiveWindow } from '../../archiving/archive-window.ts';
 import type { DrillReport } from '../../protocol/api/drill-report.ts';
 import type { Timeline } from '../../protocol/api/timeline.ts';
 import { REPORTS_MAX, type RecoveryReport } from '../../protocol/record/recovery.ts';
-import type { ArchiveWindow } from '../archiving/archive-window.ts';
 import type { Scheduler } from '../scheduler.ts';
 import type { PageView } from './command-lines.ts';
 

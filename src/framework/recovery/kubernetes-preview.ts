@@ -1,3 +1,4 @@
+import { requireArchive } from '../../archiving/places.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import { planRestore, type RestorePlan } from '../../backup/restore/restore-plan.ts';
 import { withDeadline } from '../../base/deadline.ts';
@@ -12,7 +13,6 @@ import {
   encryptionKeysAt,
   findRetiredKeys,
 } from '../../undo/kubernetes/encryption-keys.ts';
-import { requireArchive } from '../archiving/places.ts';
 import type { RestorePlaces } from '../archiving/restore-place.ts';
 
 /** A larger backup cannot be read twice in the time that a preview has, so trying would only delay the restore. */

@@ -1,3 +1,4 @@
+import { requireArchive, unreadable } from '../../archiving/places.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -22,7 +23,6 @@ import type {
 import type { AfterPass } from '../after-pass.ts';
 import type { Archiving } from '../archiving/archiving.ts';
 import { storeFinalFull } from '../archiving/final-full.ts';
-import { requireArchive, unreadable } from '../archiving/places.ts';
 import type { Monitor } from '../view/monitor.ts';
 import { probeAddresses } from './address-probe.ts';
 import { surveyFor } from './archive-queries.ts';

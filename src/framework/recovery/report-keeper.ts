@@ -1,3 +1,4 @@
+import type { Place } from '../../archiving/places.ts';
 import { putReport, readReports } from '../../backup/log/recovery-reports.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { jsonOf } from '../../base/body.ts';
@@ -7,7 +8,6 @@ import { type Clock, type Logger, type StateStore, StateStoreError } from '../..
 import { type RecoveryReport, reportSchema } from '../../protocol/record/recovery.ts';
 import type { AfterPass, StoredPass } from '../after-pass.ts';
 import type { Archiving } from '../archiving/archiving.ts';
-import type { Place } from '../archiving/places.ts';
 import { RequestedWork, type Work } from './requested-work.ts';
 
 /**

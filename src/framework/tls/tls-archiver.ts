@@ -1,3 +1,4 @@
+import type { Place } from '../../archiving/places.ts';
 import { keysIn, setKeysAside } from '../../backup/copy/copy-keys.ts';
 import { TLS_KEY } from '../../backup/format/object-keys.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
@@ -12,7 +13,6 @@ import { mayOverwriteKeys } from '../../reconcile/places/last-copies.ts';
 import { PLACE_WORDS } from '../../reconcile/places/sight.ts';
 import type { SeenKeys } from '../../reconcile/places/without-record.ts';
 import type { AfterPass } from '../after-pass.ts';
-import type { Place } from '../archiving/places.ts';
 import type { CommandQueue } from '../command-queue.ts';
 import { idsOf, namesAll } from './authority-keeper.ts';
 

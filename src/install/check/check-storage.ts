@@ -1,13 +1,13 @@
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import { buffer } from 'node:stream/consumers';
+import { ONLY_READS, placesIn } from '../../archiving/places.ts';
 import { isFollowed } from '../../backup/follow/follower-names.ts';
 import { describeError } from '../../base/errors.ts';
 import { option, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import { findOurs } from '../../framework/adoption/found-seats.ts';
 import { FOLLOWED_HINT } from '../../framework/adoption/initial-data.ts';
-import { ONLY_READS, placesIn } from '../../framework/archiving/places.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { PlaceName } from '../../protocol/record/recovery.ts';

@@ -1,5 +1,6 @@
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
+import type { ArchiveAccess, PlaceAccess } from '../../archiving/archive-access.ts';
 import { ARCHIVER_LIMITS } from '../../backup/archiver/archiver-limits.ts';
 import { WorkFileError } from '../../backup/bolt/fill-work-file.ts';
 import type { Archive } from '../../backup/log/archive.ts';
@@ -19,7 +20,6 @@ import { optionName, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import { createStreamClient } from '../../etcd/stream-client.ts';
 import type { WrapSocket } from '../../etcd/wrapped-socket.ts';
-import type { ArchiveAccess, PlaceAccess } from '../../framework/archiving/archive-access.ts';
 import { ARCHIVE_OPTIONS } from '../../protocol/options/archive-options.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { scheduleOf } from '../../protocol/options/schedule.ts';

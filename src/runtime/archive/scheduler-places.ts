@@ -1,5 +1,6 @@
 import { stat } from 'node:fs/promises';
 import path from 'node:path';
+import type { PlaceAccess } from '../../archiving/archive-access.ts';
 import { boundedStore } from '../../backup/store/bounded-store.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
 import type { ArchiveKey } from '../../backup/store/sealing.ts';
@@ -8,7 +9,6 @@ import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-p
 import type { AskedRetention } from '../../backup/upkeep/stored-rule.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
-import type { PlaceAccess } from '../../framework/archiving/archive-access.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { NO_THINNING, parseThinning } from '../../protocol/options/thinning.ts';
 import {

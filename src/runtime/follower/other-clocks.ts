@@ -1,12 +1,12 @@
 import { stat } from 'node:fs/promises';
 import path from 'node:path';
+import type { PlaceAccess } from '../../archiving/archive-access.ts';
 import { LIFE_KEY, RAFT_KEY } from '../../backup/format/object-keys.ts';
 import { ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { readBody } from '../../base/body.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, HttpTransport } from '../../base/ports.ts';
-import type { PlaceAccess } from '../../framework/archiving/archive-access.ts';
 import { isPath } from '../../protocol/stores/store-kinds.ts';
 import type { ExternalEtcd } from '../http/external-etcd.ts';
 import { sharedRead } from '../machine/shared-read.ts';

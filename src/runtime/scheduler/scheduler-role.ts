@@ -1,8 +1,8 @@
+import type { ArchiveAccess } from '../../archiving/archive-access.ts';
 import type { Finding } from '../../assessment/problems.ts';
 import { BUILD, BUILD_ID, VERSION } from '../../base/build.ts';
 import { option, sentences } from '../../base/message.ts';
 import { type Clock, type HttpTransport, type Logger, StateStoreError } from '../../base/ports.ts';
-import type { ArchiveAccess } from '../../framework/archiving/archive-access.ts';
 import type { RecoveryPorts } from '../../framework/recovery/recovery-ports.ts';
 import type { SchedulerPorts } from '../../framework/scheduler.ts';
 import { actInTerms } from '../../framework/terms.ts';

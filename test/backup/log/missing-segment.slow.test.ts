@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
+import { findArchiveEnd } from '../../../src/archiving/archive-end.ts';
 import { segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { listFulls } from '../../../src/backup/log/full.ts';
 import { readLog } from '../../../src/backup/log/log-reader.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
-import { findArchiveEnd } from '../../../src/framework/archiving/archive-end.ts';
 import { resolveRestore } from '../../../src/framework/recovery/archive-queries.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { clock, until } from '../../wait.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { findArchiveEnd } from '../../../src/archiving/archive-end.ts';
 import { whyUnreadable } from '../../../src/backup/recovery/readable-point.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import type { RestoreTarget } from '../../../src/backup/restore/restore-target.ts';
-import { findArchiveEnd } from '../../../src/framework/archiving/archive-end.ts';
 import { NO_ARCHIVING } from '../../../src/framework/archiving/archiving.ts';
 import { surveyFor } from '../../../src/framework/recovery/archive-queries.ts';
 import { clock } from '../../wait.ts';

@@ -1,4 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest';
+import { findArchiveEnd } from '../../../src/archiving/archive-end.ts';
 import { fullDataKey, fullKey, segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { openArchive, renewIdentity } from '../../../src/backup/log/archive.ts';
 import { restoreAsRecovery } from '../../../src/backup/restore/recovery-restore.ts';
@@ -7,7 +8,6 @@ import { sealedStore } from '../../../src/backup/store/sealed-store.ts';
 import { retain } from '../../../src/backup/upkeep/retention.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
-import { findArchiveEnd } from '../../../src/framework/archiving/archive-end.ts';
 import { archiveEtcd } from '../../archive/archiving.ts';
 import { clock, until } from '../../wait.ts';
 import { type Age, type AgedArchive, agedArchive, DAY_SEGMENTS, fullAt, secondOf } from '../aged-archive.ts';

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import type { Place } from '../../../src/archiving/places.ts';
 import { openBackend } from '../../../src/backup/backend/backend.ts';
 import { databaseIn } from '../../../src/backup/backend/snapshot-file.ts';
 import { Copier } from '../../../src/backup/copy/copier.ts';
@@ -25,7 +26,6 @@ import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { listThinned } from '../../../src/backup/upkeep/thinned-list.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
 import { DAY_MS, YEAR_MS } from '../../../src/base/duration.ts';
-import type { Place } from '../../../src/framework/archiving/places.ts';
 import { placeWith } from '../../../src/framework/archiving/restore-place.ts';
 import { windowPanel } from '../../../src/framework/page/window-picture.ts';
 import { NO_THINNING } from '../../../src/protocol/options/thinning.ts';

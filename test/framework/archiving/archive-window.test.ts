@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { watchPlace } from '../../../src/archiving/archive-window.ts';
 import { HOUR_MS } from '../../../src/base/duration.ts';
-import { watchPlace } from '../../../src/framework/archiving/archive-window.ts';
 import { Passes } from '../../../src/framework/archiving/passes.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { sampleArchive } from '../sample-view.ts';

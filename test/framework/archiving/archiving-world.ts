@@ -1,5 +1,5 @@
 import { onTestFinished } from 'vitest';
-import type { ArchiveAccess } from '../../../src/framework/archiving/archive-access.ts';
+import type { ArchiveAccess } from '../../../src/archiving/archive-access.ts';
 import { ConfiguredArchiving } from '../../../src/framework/archiving/archiving.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import { NO_RECOVERY_WORK } from '../../../src/protocol/recovery/jobs.ts';

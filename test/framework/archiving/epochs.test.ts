@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
+import type { ArchiveAccess } from '../../../src/archiving/archive-access.ts';
+import { findArchiveEnd } from '../../../src/archiving/archive-end.ts';
 import { segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { beginEpoch, openArchive } from '../../../src/backup/log/archive.ts';
 import { partsOf } from '../../../src/backup/store/store-port.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
-import type { ArchiveAccess } from '../../../src/framework/archiving/archive-access.ts';
-import { findArchiveEnd } from '../../../src/framework/archiving/archive-end.ts';
 import { storeFinalFull } from '../../../src/framework/archiving/final-full.ts';
 import { resolveRestore } from '../../../src/framework/recovery/archive-queries.ts';
 import { newRecovery } from '../../../src/reconcile/recovery/new-recovery.ts';

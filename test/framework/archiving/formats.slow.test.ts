@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { expect, test } from 'vitest';
+import type { PlaceAccess } from '../../../src/archiving/archive-access.ts';
 import { archiveDetails } from '../../../src/assessment/archive-status.ts';
 import { openArchive } from '../../../src/backup/log/archive.ts';
 import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
 import { HOUR_MS } from '../../../src/base/duration.ts';
-import type { PlaceAccess } from '../../../src/framework/archiving/archive-access.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import { BUCKET_CAPABILITIES } from '../../../src/protocol/stores/capabilities.ts';
 import { CountingBucket } from '../../backup/counting-bucket.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import type { ArchiveAccess } from '../../../src/archiving/archive-access.ts';
+import { requireArchive } from '../../../src/archiving/places.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
-import type { ArchiveAccess } from '../../../src/framework/archiving/archive-access.ts';
-import { requireArchive } from '../../../src/framework/archiving/places.ts';
 import type { MemberState } from '../../../src/reconcile/decision.ts';
 import { createFakeMember, FAKE_CLUSTER, type FakeMember } from '../../backup/fake-member.ts';
 import { never } from '../../backup/sample-log.ts';

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
+import type { ArchiveAccess } from '../../../src/archiving/archive-access.ts';
+import { lookAt, placesIn } from '../../../src/archiving/places.ts';
+import { ownEpochsOf } from '../../../src/archiving/takeover.ts';
 import { epochKey } from '../../../src/backup/format/object-keys.ts';
 import { beginEpoch, createArchive } from '../../../src/backup/log/archive.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
-import type { ArchiveAccess } from '../../../src/framework/archiving/archive-access.ts';
-import { lookAt, placesIn } from '../../../src/framework/archiving/places.ts';
-import { ownEpochsOf } from '../../../src/framework/archiving/takeover.ts';
 import { FAKE_CLUSTER } from '../../backup/fake-member.ts';
 import { never } from '../../backup/sample-log.ts';
 import { withPlainMessages } from '../../plain-messages.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import type { Place } from '../../../src/archiving/places.ts';
 import { restoreWarnings } from '../../../src/cli/recovery/kubernetes-advice.ts';
-import type { Place } from '../../../src/framework/archiving/places.ts';
 import { resolveRestore } from '../../../src/framework/recovery/archive-queries.ts';
 import type { PreviewPlaces } from '../../../src/framework/recovery/kubernetes-preview.ts';
 import type { KubernetesPreview } from '../../../src/protocol/api/recoveries.ts';

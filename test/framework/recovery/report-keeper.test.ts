@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest';
+import type { PlaceAccess } from '../../../src/archiving/archive-access.ts';
+import { ownEpochsOf } from '../../../src/archiving/takeover.ts';
 import { reportKey } from '../../../src/backup/format/object-keys.ts';
 import type { Archive } from '../../../src/backup/log/archive.ts';
 import { putReport, readReports } from '../../../src/backup/log/recovery-reports.ts';
-import type { PlaceAccess } from '../../../src/framework/archiving/archive-access.ts';
-import { ownEpochsOf } from '../../../src/framework/archiving/takeover.ts';
 import { createReportKeeper } from '../../../src/framework/recovery/report-keeper.ts';
 import { failingStore } from '../../backup/failing-store.ts';
 import { never, sampleArchive } from '../../backup/sample-log.ts';

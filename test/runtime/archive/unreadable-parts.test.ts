@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { findArchiveEnd } from '../../../src/archiving/archive-end.ts';
 import {
   ARCHIVE_KEY,
   epochKey,
@@ -18,7 +19,6 @@ import { passingOver } from '../../../src/backup/store/unreadable-parts.ts';
 import { planRemovals, removalsOf } from '../../../src/backup/upkeep/retention.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
-import { findArchiveEnd } from '../../../src/framework/archiving/archive-end.ts';
 import {
   openArchiveToChange,
   openArchiveToRead,

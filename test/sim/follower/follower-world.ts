@@ -1,8 +1,8 @@
+import type { PlaceAccess } from '../../../src/archiving/archive-access.ts';
 import { ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
 import { assert } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/base/ports.ts';
 import type { FollowerOptions } from '../../../src/follower/follower-ports.ts';
-import type { PlaceAccess } from '../../../src/framework/archiving/archive-access.ts';
 import { createMemoryWorkDirectory } from '../../backup/memory-work-directory.ts';
 import { createNetwork, type Network } from '../network.ts';
 import { type Chance, createChance, type RandomStream } from '../prng.ts';

@@ -1,12 +1,12 @@
-import { ArchiveError } from '../../backup/errors.ts';
-import { epochKey, epochWithin } from '../../backup/format/object-keys.ts';
-import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
-import { timeText } from '../../backup/restore/restore-target.ts';
-import type { ArchiveStore } from '../../backup/store/store-port.ts';
-import { joinMessages, type Message, option, sentences } from '../../base/message.ts';
-import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import type { PlaceName } from '../../protocol/record/recovery.ts';
-import { isForeignEpoch } from '../../reconcile/places/best-place.ts';
+import { ArchiveError } from '../backup/errors.ts';
+import { epochKey, epochWithin } from '../backup/format/object-keys.ts';
+import { type Archive, scanEpochs } from '../backup/log/archive.ts';
+import { timeText } from '../backup/restore/restore-target.ts';
+import type { ArchiveStore } from '../backup/store/store-port.ts';
+import { joinMessages, type Message, option, sentences } from '../base/message.ts';
+import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
+import type { PlaceName } from '../protocol/record/recovery.ts';
+import { isForeignEpoch } from '../reconcile/places/best-place.ts';
 import type { ArchiveAccess } from './archive-access.ts';
 import { findArchiveEnd } from './archive-end.ts';
 

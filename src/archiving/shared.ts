@@ -1,6 +1,6 @@
-import type { Pace } from '../../backup/upkeep/pace.ts';
-import type { Clock, Ids, Logger } from '../../base/ports.ts';
-import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
+import type { Pace } from '../backup/upkeep/pace.ts';
+import type { Clock, Ids, Logger } from '../base/ports.ts';
+import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { ArchiveAccess } from './archive-access.ts';
 import type { ArchiveHost } from './host.ts';
 import type { Place } from './places.ts';

@@ -1,12 +1,12 @@
-import { laterOf } from '../../backup/backend/revision-key.ts';
-import { isDamage } from '../../backup/errors.ts';
-import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
-import { revisionOf, scanFulls } from '../../backup/log/full.ts';
-import { findLogEnd } from '../../backup/log/log-end.ts';
-import { findAncestry, unreadBeyond } from '../../backup/restore/ancestry.ts';
-import { lastRestorable } from '../../backup/restore/restore-plan.ts';
-import { firstOf } from '../../base/printable-text.ts';
-import { type ArchiveEnd, NO_ARCHIVE_END } from '../../reconcile/places/sight.ts';
+import { laterOf } from '../backup/backend/revision-key.ts';
+import { isDamage } from '../backup/errors.ts';
+import { type Archive, scanEpochs } from '../backup/log/archive.ts';
+import { revisionOf, scanFulls } from '../backup/log/full.ts';
+import { findLogEnd } from '../backup/log/log-end.ts';
+import { findAncestry, unreadBeyond } from '../backup/restore/ancestry.ts';
+import { lastRestorable } from '../backup/restore/restore-plan.ts';
+import { firstOf } from '../base/printable-text.ts';
+import { type ArchiveEnd, NO_ARCHIVE_END } from '../reconcile/places/sight.ts';
 
 export async function findArchiveEnd(archive: Archive, signal: AbortSignal): Promise<ArchiveEnd> {
   const { sound, damaged } = await scanEpochs(archive, signal);

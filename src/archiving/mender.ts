@@ -1,7 +1,7 @@
-import { backoffMs } from '../../base/backoff.ts';
-import { DAY_MS, HOUR_MS } from '../../base/duration.ts';
-import { describeError } from '../../base/errors.ts';
-import { PLACE_WORDS } from '../../reconcile/places/sight.ts';
+import { backoffMs } from '../base/backoff.ts';
+import { DAY_MS, HOUR_MS } from '../base/duration.ts';
+import { describeError } from '../base/errors.ts';
+import { PLACE_WORDS } from '../reconcile/places/sight.ts';
 import type { PlaceWatch } from './archive-window.ts';
 import type { KeptPlace } from './shared.ts';
 

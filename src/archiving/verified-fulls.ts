@@ -1,9 +1,9 @@
-import { ArchiveError } from '../../backup/errors.ts';
-import type { Full } from '../../backup/log/full.ts';
-import { backoffMs } from '../../base/backoff.ts';
-import { describeError } from '../../base/errors.ts';
-import type { Clock, Logger } from '../../base/ports.ts';
-import type { VerifiedFull } from '../../reconcile/observation.ts';
+import { ArchiveError } from '../backup/errors.ts';
+import type { Full } from '../backup/log/full.ts';
+import { backoffMs } from '../base/backoff.ts';
+import { describeError } from '../base/errors.ts';
+import type { Clock, Logger } from '../base/ports.ts';
+import type { VerifiedFull } from '../reconcile/observation.ts';
 import type { HostPasses } from './host.ts';
 
 export interface TakenFull extends Full {

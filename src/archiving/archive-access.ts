@@ -1,14 +1,14 @@
-import type { ArchiverOptions } from '../../backup/archiver/archiver.ts';
-import type { ArchiverLimits } from '../../backup/archiver/archiver-limits.ts';
-import type { SpoolStorage } from '../../backup/archiver/spool.ts';
-import type { ArchiveFormat } from '../../backup/format/documents.ts';
-import type { Archive } from '../../backup/log/archive.ts';
-import type { WorkDirectory } from '../../backup/restore/work-directory.ts';
-import type { ArchiveStore } from '../../backup/store/store-port.ts';
-import type { Rest } from '../../backup/upkeep/pace.ts';
-import type { ArchiveVerification } from '../../backup/upkeep/scheduled-verification.ts';
-import type { AskedRetention } from '../../backup/upkeep/stored-rule.ts';
-import type { Schedule } from '../../protocol/options/schedule.ts';
+import type { ArchiverOptions } from '../backup/archiver/archiver.ts';
+import type { ArchiverLimits } from '../backup/archiver/archiver-limits.ts';
+import type { SpoolStorage } from '../backup/archiver/spool.ts';
+import type { ArchiveFormat } from '../backup/format/documents.ts';
+import type { Archive } from '../backup/log/archive.ts';
+import type { WorkDirectory } from '../backup/restore/work-directory.ts';
+import type { ArchiveStore } from '../backup/store/store-port.ts';
+import type { Rest } from '../backup/upkeep/pace.ts';
+import type { ArchiveVerification } from '../backup/upkeep/scheduled-verification.ts';
+import type { AskedRetention } from '../backup/upkeep/stored-rule.ts';
+import type { Schedule } from '../protocol/options/schedule.ts';
 
 /** The way to the archive, or to its copy. */
 export interface PlaceAccess {

@@ -1,7 +1,7 @@
-import type { Archiver } from '../../backup/archiver/archiver.ts';
-import { ArchiveError } from '../../backup/errors.ts';
-import { Pace } from '../../backup/upkeep/pace.ts';
-import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
+import type { Archiver } from '../backup/archiver/archiver.ts';
+import { ArchiveError } from '../backup/errors.ts';
+import { Pace } from '../backup/upkeep/pace.ts';
+import { isInUse, type PublishedArchive } from '../protocol/api/archive-view.ts';
 import { ArchiveRole } from './archive-role.ts';
 import { CopyRole } from './copy-role.ts';
 import type { ArchiveHost, ClusterFacts } from './host.ts';

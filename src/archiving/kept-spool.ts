@@ -1,15 +1,15 @@
-import type { Archiver } from '../../backup/archiver/archiver.ts';
-import { belongsTo, gapBefore, readSpoolFiles, type Stretch } from '../../backup/archiver/spool-files.ts';
-import { CopiedLog, type CopiedLogOptions } from '../../backup/copy/copied-log.ts';
-import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
-import { revisionOf } from '../../backup/log/full.ts';
-import { findAncestry, withoutAncestors } from '../../backup/restore/ancestry.ts';
-import { withoutLosses } from '../../backup/restore/losses.ts';
-import { backoffMs } from '../../base/backoff.ts';
-import { HOUR_MS } from '../../base/duration.ts';
-import { describeError } from '../../base/errors.ts';
-import type { Message } from '../../base/message.ts';
-import { objectionToDroppingSpool, type Span } from '../../reconcile/places/last-copies.ts';
+import type { Archiver } from '../backup/archiver/archiver.ts';
+import { belongsTo, gapBefore, readSpoolFiles, type Stretch } from '../backup/archiver/spool-files.ts';
+import { CopiedLog, type CopiedLogOptions } from '../backup/copy/copied-log.ts';
+import { type Archive, scanEpochs } from '../backup/log/archive.ts';
+import { revisionOf } from '../backup/log/full.ts';
+import { findAncestry, withoutAncestors } from '../backup/restore/ancestry.ts';
+import { withoutLosses } from '../backup/restore/losses.ts';
+import { backoffMs } from '../base/backoff.ts';
+import { HOUR_MS } from '../base/duration.ts';
+import { describeError } from '../base/errors.ts';
+import type { Message } from '../base/message.ts';
+import { objectionToDroppingSpool, type Span } from '../reconcile/places/last-copies.ts';
 import type { ArchivingOptions } from './shared.ts';
 
 /* Looks after the spool files that no archiver has queued, such as those of an epoch that has ended. */

@@ -1,9 +1,9 @@
-import type { openCopyAlone } from '../../backup/copy/open-copy.ts';
-import { ArchiveError } from '../../backup/errors.ts';
-import { type Archive, loadEpoch, openArchive } from '../../backup/log/archive.ts';
-import { findLogEnd } from '../../backup/log/log-end.ts';
-import type { ArchiveStore } from '../../backup/store/store-port.ts';
-import { option, readHint, sentences } from '../../base/message.ts';
+import type { openCopyAlone } from '../backup/copy/open-copy.ts';
+import { ArchiveError } from '../backup/errors.ts';
+import { type Archive, loadEpoch, openArchive } from '../backup/log/archive.ts';
+import { findLogEnd } from '../backup/log/log-end.ts';
+import type { ArchiveStore } from '../backup/store/store-port.ts';
+import { option, readHint, sentences } from '../base/message.ts';
 import { type FormatOptions, formatForNew } from './format-choice.ts';
 import type { Place } from './places.ts';
 

@@ -1,10 +1,10 @@
-import { laterOf } from '../../backup/backend/revision-key.ts';
-import { revisionOf } from '../../backup/log/full.ts';
-import { type ArchiveSurvey, surveyArchive } from '../../backup/upkeep/survey.ts';
-import { withDeadline } from '../../base/deadline.ts';
-import { DAY_MS } from '../../base/duration.ts';
-import { describeError } from '../../base/errors.ts';
-import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
+import { laterOf } from '../backup/backend/revision-key.ts';
+import { revisionOf } from '../backup/log/full.ts';
+import { type ArchiveSurvey, surveyArchive } from '../backup/upkeep/survey.ts';
+import { withDeadline } from '../base/deadline.ts';
+import { DAY_MS } from '../base/duration.ts';
+import { describeError } from '../base/errors.ts';
+import { isInUse, type PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { KeptPlace, Progress, Shared } from './shared.ts';
 
 /** What `etcd-mesos backup list` would have shown at `atMs`, or why the archive could not be read. */

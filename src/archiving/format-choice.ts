@@ -1,7 +1,7 @@
-import { type ArchiveFormat, FORMAT_VERSION } from '../../backup/format/documents.ts';
-import type { Archive } from '../../backup/log/archive.ts';
-import type { ArchiveStore } from '../../backup/store/store-port.ts';
-import { withDeadline } from '../../base/deadline.ts';
+import { type ArchiveFormat, FORMAT_VERSION } from '../backup/format/documents.ts';
+import type { Archive } from '../backup/log/archive.ts';
+import type { ArchiveStore } from '../backup/store/store-port.ts';
+import { withDeadline } from '../base/deadline.ts';
 import type { Shared } from './shared.ts';
 
 /* Gives no place a format that a member's supervisor cannot read. */

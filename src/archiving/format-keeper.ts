@@ -1,23 +1,23 @@
-import { isDamage } from '../../backup/errors.ts';
-import { FORMAT_VERSION } from '../../backup/format/documents.ts';
-import { PACK_SEGMENTS } from '../../backup/format/object-keys.ts';
+import { isDamage } from '../backup/errors.ts';
+import { FORMAT_VERSION } from '../backup/format/documents.ts';
+import { PACK_SEGMENTS } from '../backup/format/object-keys.ts';
 import {
   type Archive,
   type Epoch,
   renewIdentity,
   scanEpochs,
   upgradeArchive,
-} from '../../backup/log/archive.ts';
-import { findBounds } from '../../backup/log/log-search.ts';
-import { paced } from '../../backup/upkeep/pace.ts';
-import { Packer } from '../../backup/upkeep/packer.ts';
-import { storeRule } from '../../backup/upkeep/stored-rule.ts';
-import { listThinned } from '../../backup/upkeep/thinned-list.ts';
-import { backoffMs } from '../../base/backoff.ts';
-import { HOUR_MS } from '../../base/duration.ts';
-import { describeError } from '../../base/errors.ts';
-import { isInUse, type PublishedRetention, type PublishedStorage } from '../../protocol/api/archive-view.ts';
-import { formatThinning, NO_THINNING } from '../../protocol/options/thinning.ts';
+} from '../backup/log/archive.ts';
+import { findBounds } from '../backup/log/log-search.ts';
+import { paced } from '../backup/upkeep/pace.ts';
+import { Packer } from '../backup/upkeep/packer.ts';
+import { storeRule } from '../backup/upkeep/stored-rule.ts';
+import { listThinned } from '../backup/upkeep/thinned-list.ts';
+import { backoffMs } from '../base/backoff.ts';
+import { HOUR_MS } from '../base/duration.ts';
+import { describeError } from '../base/errors.ts';
+import { isInUse, type PublishedRetention, type PublishedStorage } from '../protocol/api/archive-view.ts';
+import { formatThinning, NO_THINNING } from '../protocol/options/thinning.ts';
 import { formatsFor } from './format-choice.ts';
 import type { KeptPlace } from './shared.ts';
 

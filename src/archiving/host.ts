@@ -1,11 +1,11 @@
-import type { HeadStart } from '../../backup/archiver/head-start.ts';
-import type { SpareHasher } from '../../backup/archiver/proof-taker.ts';
-import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
-import type { Archive, Epoch } from '../../backup/log/archive.ts';
-import type { FullOptions } from '../../backup/log/full.ts';
-import type { UninstallEnd } from '../../backup/log/uninstall-end.ts';
-import type { ArchiveStore } from '../../backup/store/store-port.ts';
-import { orAborted } from '../../base/deadline.ts';
+import type { HeadStart } from '../backup/archiver/head-start.ts';
+import type { SpareHasher } from '../backup/archiver/proof-taker.ts';
+import type { ArchiveSource } from '../backup/archiver/revision-watcher.ts';
+import type { Archive, Epoch } from '../backup/log/archive.ts';
+import type { FullOptions } from '../backup/log/full.ts';
+import type { UninstallEnd } from '../backup/log/uninstall-end.ts';
+import type { ArchiveStore } from '../backup/store/store-port.ts';
+import { orAborted } from '../base/deadline.ts';
 import type { Place } from './places.ts';
 
 /** All that the upkeep of the backup locations needs from the process that runs it: a scheduler or a follower. */

@@ -1,9 +1,9 @@
-import { putSign } from '../../backup/log/sign-of-life.ts';
-import { putUninstallEnd } from '../../backup/log/uninstall-end.ts';
-import { withDeadline } from '../../base/deadline.ts';
-import { describeError } from '../../base/errors.ts';
-import type { Message } from '../../base/message.ts';
-import { PLACE_WORDS } from '../../reconcile/places/sight.ts';
+import { putSign } from '../backup/log/sign-of-life.ts';
+import { putUninstallEnd } from '../backup/log/uninstall-end.ts';
+import { withDeadline } from '../base/deadline.ts';
+import { describeError } from '../base/errors.ts';
+import type { Message } from '../base/message.ts';
+import { PLACE_WORDS } from '../reconcile/places/sight.ts';
 import type { ClusterFacts } from './host.ts';
 import type { KeptPlace } from './shared.ts';
 import type { OwnEpochs } from './takeover.ts';
