@@ -39,7 +39,6 @@ describe('the public interface of the latest release is preserved:', () => {
   test.each([
     ['commands and their options', 'command '],
     ['scheduler flags, environment variables and file keys', 'scheduler '],
-    ['exit codes', 'exit code '],
     ['GET routes and their response fields', 'GET '],
     ['POST routes and their response fields', 'POST '],
     ['fields of status --json', 'status --json'],

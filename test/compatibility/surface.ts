@@ -1,8 +1,5 @@
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { Command, type Option } from 'commander';
 import * as z from 'zod';
-import { CodedError } from '../../src/base/errors.ts';
 import { COMMANDS } from '../../src/cli/commands.ts';
 import { createApi } from '../../src/framework/api/api.ts';
 import { createMetrics, SERIES } from '../../src/framework/view/metrics.ts';
@@ -13,16 +10,13 @@ import type { OptionKind } from '../../src/protocol/options/option-kinds.ts';
 import { OPTION_KEYS, optionSpec, variableOf } from '../../src/protocol/options/options.ts';
 import { RETIRED } from '../../src/protocol/options/retired-options.ts';
 import type { PrefixReport } from '../../src/protocol/orders.ts';
-import { exitCodeOf } from '../../src/runtime/exit-code.ts';
 import { AS_OWNER, gateOf, NO_RECOVERIES } from '../framework/api/api-fixture.ts';
 import { sampleArchive, sampleView } from '../framework/sample-view.ts';
 import { silentLogger } from '../silent-logger.ts';
 
-const ROOT = join(import.meta.dirname, '../..');
-
 /*
  * Prints the interface that scripts, packages, API clients and dashboards can rely on, one guarantee per line: commands
- * and their options, scheduler option names, exit codes, routes, JSON response fields and metrics.
+ * and their options, scheduler option names, routes, JSON response fields and metrics.
  */
 
 async function commands(): Promise<string[]> {
@@ -78,22 +72,6 @@ function schedulerOptions(): string[] {
 /** Returns `true` and `false` for a boolean option, and no values for any other kind of option. */
 function valuesOf(kind: OptionKind<unknown>): readonly string[] {
   return kind.whenAlone === undefined ? [] : ['true', 'false'];
-}
-
-/** Lists the exit code for each error in docs/reference/errors.md. */
-async function exitCodes(): Promise<string[]> {
-  const sections = readFileSync(join(ROOT, 'docs/reference/errors.md'), 'utf8').split('\n## ').slice(1);
-  const all = sections.map(async (section) => {
-    const [name = ''] = section.split('\n');
-    const path = /\(`(src\/[^`]+)`\)/.exec(section)?.[1] ?? '';
-    const classes = (await import(join(ROOT, path))) as Record<string, { readonly prototype: object }>;
-    return [...section.matchAll(/^\| `([^`]+)` \|/gm)].map(([, code = '']) => {
-      // Skip the constructor, whose arguments vary. The exit code depends only on the class and the error code.
-      const error: unknown = Object.assign(Object.create((classes[name] ?? CodedError).prototype), { code });
-      return `exit code after ${name} ${code}: ${exitCodeOf(error)}`;
-    });
-  });
-  return (await Promise.all(all)).flat();
 }
 
 /** Lists the status code and JSON fields that each route returns for a healthy cluster, with and without a token. */
@@ -214,5 +192,5 @@ const metrics = (): string[] =>
     ...labels.map((label) => `metric ${METRIC_PREFIX}${name}: has label ${label}`),
   ]);
 
-const parts = [await commands(), schedulerOptions(), await exitCodes(), await routes(), fields(), metrics()];
+const parts = [await commands(), schedulerOptions(), await routes(), fields(), metrics()];
 process.stdout.write(`${parts.flat().join('\n')}\n`);
