@@ -1,4 +1,5 @@
 import type { PlaceAccess } from '../archiving/archive-access.ts';
+import { findWriter, WATCH_MS_MAX } from '../archiving/living-writer.ts';
 import { archiveIn } from '../archiving/places.ts';
 import { ownEpochsOf } from '../archiving/takeover.ts';
 import { isCopied } from '../backup/copy/copied-log.ts';
@@ -12,7 +13,6 @@ import { boundedStore, limited } from '../backup/store/bounded-store.ts';
 import { backoffMs } from '../base/backoff.ts';
 import { orAborted, withDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
-import { findWriter, WATCH_MS_MAX } from '../framework/adoption/living-writer.ts';
 import type { Claim } from './claim.ts';
 import type { FollowerContext } from './follower-ports.ts';
 

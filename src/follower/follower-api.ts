@@ -1,4 +1,5 @@
 import { Hono } from 'hono';
+import type { FullRequests } from '../archiving/full-requests.ts';
 import type { Logger } from '../base/ports.ts';
 import { mountRoutes, reportErrors } from '../framework/api/api-access.ts';
 import { auditRoute } from '../framework/api/api-audit.ts';
@@ -13,7 +14,6 @@ import {
   status,
 } from '../framework/api/api-routes.ts';
 import { tokenFileRoute } from '../framework/api/api-token-file.ts';
-import type { FullRequests } from '../framework/api/full-requests.ts';
 import { FOLLOWER_PATH, type FollowerStatus } from '../protocol/api/follower-status.ts';
 import type { MetricRegistry } from '../protocol/api/metric-series.ts';
 import { FOLLOWER_HEADER } from '../protocol/api/token-header.ts';

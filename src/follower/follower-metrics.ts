@@ -1,4 +1,4 @@
-import { ARCHIVE_SERIES } from '../framework/view/archive-metrics.ts';
+import { ARCHIVE_SERIES } from '../archiving/archive-metrics.ts';
 import type { FollowerStatus } from '../protocol/api/follower-status.ts';
 import { FOLLOWER_ROLES } from '../protocol/api/follower-view.ts';
 import { countByCode, labelled, type MetricSeries, one } from '../protocol/api/metric-series.ts';

@@ -1,5 +1,7 @@
+import { archiveWarningsOf } from '../archiving/archive-warnings.ts';
 import { placeConditions } from '../assessment/conditions.ts';
 import { againstWhat } from '../assessment/evidence.ts';
+import { formatWarningsOf } from '../assessment/format-warnings.ts';
 import { type Finding, kindOf } from '../assessment/problems.ts';
 import {
   describeEndPin,
@@ -9,8 +11,6 @@ import {
 } from '../backup/follow/follower-names.ts';
 import { command, commandName, sentences, withMessageFields } from '../base/message.ts';
 import { quote } from '../base/shell-quote.ts';
-import { archiveWarningsOf } from '../framework/view/archive-warnings.ts';
-import { formatWarningsOf } from '../framework/view/format-warnings.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { FollowerStatus } from '../protocol/api/follower-status.ts';
 import type { EndPin, FollowerView } from '../protocol/api/follower-view.ts';

@@ -1,4 +1,5 @@
 import { SIGN_MS } from '../archiving/life-keeper.ts';
+import { findWriter, WATCH_MS } from '../archiving/living-writer.ts';
 import type { TakenFull } from '../archiving/verified-fulls.ts';
 import { ArchiveError, isKeyError } from '../backup/errors.ts';
 import { readEndPins } from '../backup/follow/end-pins.ts';
@@ -11,7 +12,6 @@ import { backoffMs } from '../base/backoff.ts';
 import { DeadlineError, orAborted, withDeadline } from '../base/deadline.ts';
 import { formatAge } from '../base/duration.ts';
 import { CodedError, describeError, hasCode } from '../base/errors.ts';
-import { findWriter, WATCH_MS } from '../framework/adoption/living-writer.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { FollowerView } from '../protocol/api/follower-view.ts';
 import {

@@ -1,4 +1,5 @@
 import { appendStretches, settleSpool } from '../archiving/kept-spool.ts';
+import { findWriter } from '../archiving/living-writer.ts';
 import { archiveIn } from '../archiving/places.ts';
 import { ownEpochsOf } from '../archiving/takeover.ts';
 import { belongsTo, type FoundFile, readSpoolFiles, type Stretch } from '../backup/archiver/spool-files.ts';
@@ -11,7 +12,6 @@ import { backoffMs } from '../base/backoff.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { HOUR_MS } from '../base/duration.ts';
 import { describeError } from '../base/errors.ts';
-import { findWriter } from '../framework/adoption/living-writer.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import { fenceLog } from './claim.ts';
 import { findNewestEpoch, type NewestEpoch } from './followed-archive.ts';

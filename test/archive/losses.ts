@@ -1,8 +1,9 @@
 import { expect } from 'vitest';
-import { listFulls, revisionOf } from '../../src/backup/log/full.ts';
+import { revisionOf } from '../../src/backup/log/full.ts';
 import { type ArchiveVerification, verifyNewest } from '../../src/backup/upkeep/scheduled-verification.ts';
 import { watchDefectsOf } from '../../src/protocol/etcd-versions.ts';
 import { withWorkDirectory } from '../../src/runtime/machine/local-work-directory.ts';
+import { listFulls } from '../backup/listings.ts';
 import { contentOf, never } from '../backup/sample-log.ts';
 import type { EtcdBinary } from '../real-etcd/binaries.ts';
 import { clock, until } from '../wait.ts';

@@ -12,7 +12,7 @@ import { openBolt } from '../../src/backup/bolt/reader.ts';
 import { BoltWriter } from '../../src/backup/bolt/writer.ts';
 import { encodeDocument } from '../../src/backup/format/documents.ts';
 import { fullDataKey, fullKey } from '../../src/backup/format/object-keys.ts';
-import { listFulls, readFull } from '../../src/backup/log/full.ts';
+import { readFull } from '../../src/backup/log/full.ts';
 import { planRestore } from '../../src/backup/restore/restore-plan.ts';
 import type { RestoreTarget } from '../../src/backup/restore/restore-target.ts';
 import { verifyNewest } from '../../src/backup/upkeep/scheduled-verification.ts';
@@ -25,6 +25,7 @@ import {
   restoreTo,
 } from '../../src/runtime/restore/run-restore.ts';
 import { startNewestWithin } from '../../src/runtime/restore/run-start-check.ts';
+import { listFulls } from '../backup/listings.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
 import { never } from '../backup/sample-log.ts';
 import { restoreProgram } from '../real-etcd/binaries.ts';

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
 import { ArchiveError } from '../../src/backup/errors.ts';
 import { createArchive } from '../../src/backup/log/archive.ts';
-import { listFulls, verifyFull } from '../../src/backup/log/full.ts';
+import { verifyFull } from '../../src/backup/log/full.ts';
 import { findAncestry } from '../../src/backup/restore/ancestry.ts';
 import { restorableRanges } from '../../src/backup/restore/restore-plan.ts';
 import {
@@ -19,6 +19,7 @@ import { verifyArchive } from '../../src/backup/upkeep/verify.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { type Place, start } from '../backup/archiver/archiver-run.ts';
 import { createFakeMember } from '../backup/fake-member.ts';
+import { listFulls } from '../backup/listings.ts';
 import { contentOf, never, sampleArchive, sampleRevisions, shown } from '../backup/sample-log.ts';
 import { scenarioEtcd } from '../real-etcd/binaries.ts';
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';

@@ -4,8 +4,8 @@ import { openBackend } from '../../src/backup/backend/backend.ts';
 import { hashKv } from '../../src/backup/backend/hash-kv.ts';
 import { checkedDatabase } from '../../src/backup/backend/snapshot-file.ts';
 import { ArchiveError } from '../../src/backup/errors.ts';
-import { type Archive, listEpochs, openArchive } from '../../src/backup/log/archive.ts';
-import { listFulls, takeFull, verifyFull } from '../../src/backup/log/full.ts';
+import { type Archive, openArchive } from '../../src/backup/log/archive.ts';
+import { takeFull, verifyFull } from '../../src/backup/log/full.ts';
 import { findLogEnd } from '../../src/backup/log/log-end.ts';
 import { RestoreError } from '../../src/backup/restore/restore-error.ts';
 import { planRestore } from '../../src/backup/restore/restore-plan.ts';
@@ -18,6 +18,7 @@ import { createMemoryArchiveStore, type MemoryArchiveStore } from '../sim/memory
 import type { RandomStream } from '../sim/prng.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 import { createFakeMember } from './fake-member.ts';
+import { listEpochs, listFulls } from './listings.ts';
 import { createMemoryWorkDirectory } from './memory-work-directory.ts';
 import { contentOf, never, sampleArchive, sampleRevisions, sampleWriter, shown } from './sample-log.ts';
 

@@ -2,8 +2,8 @@ import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:
 import { expect, type TestContext, test } from 'vitest';
 import { openBackend } from '../../src/backup/backend/backend.ts';
 import { checkedDatabase } from '../../src/backup/backend/snapshot-file.ts';
-import { listFulls } from '../../src/backup/log/full.ts';
 import type { PlacesOutcome } from '../../src/runtime/restore/restore-from-places.ts';
+import { listFulls } from '../backup/listings.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
 import { never, sampleRevisions, sampleWriter } from '../backup/sample-log.ts';
 import { type CliResult, runCli } from './run-cli.ts';

@@ -1,10 +1,10 @@
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
-import { listFulls } from '../../src/backup/log/full.ts';
 import { createEtcdClient } from '../../src/etcd/client.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
 import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { archiveEtcd, createArchiveTarget } from '../archive/archiving.ts';
+import { listFulls } from '../backup/listings.ts';
 import { never } from '../backup/sample-log.ts';
 import { type StreamSubject, streamClientContract } from '../contract/stream-client.ts';
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';

@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { openBackend } from '../../src/backup/backend/backend.ts';
 import { hashKv } from '../../src/backup/backend/hash-kv.ts';
-import { listFulls, readFull } from '../../src/backup/log/full.ts';
+import { readFull } from '../../src/backup/log/full.ts';
 import { hasNewerAuth } from '../../src/backup/recovery/auth-state.ts';
 import { type ArchivedHistory, recordArchivedHistory } from '../archive/archived-history.ts';
 import {
@@ -22,6 +22,7 @@ import {
 import { type LoneEtcd, startLoneEtcd } from '../archive/lone-etcd.ts';
 import { recordWatch } from '../archive/watch-recorder.ts';
 import { observe, proofAt } from '../archive/workload.ts';
+import { listFulls } from '../backup/listings.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
 import { type Built, buildInMemory } from '../backup/recovery/build-in-memory.ts';
 import { never } from '../backup/sample-log.ts';

@@ -1,10 +1,11 @@
 import { zstdDecompressSync } from 'node:zlib';
 import { fullDataKey } from '../../src/backup/format/object-keys.ts';
-import { listEpochs, openArchive } from '../../src/backup/log/archive.ts';
-import { listFulls, revisionOf, verifyFull } from '../../src/backup/log/full.ts';
+import { openArchive } from '../../src/backup/log/archive.ts';
+import { revisionOf, verifyFull } from '../../src/backup/log/full.ts';
 import { readLog } from '../../src/backup/log/log-reader.ts';
 import type { PublishedArchive } from '../../src/protocol/api/archive-view.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
+import { listEpochs, listFulls } from '../backup/listings.ts';
 import type { MemoryArchiveStore } from './memory-archive-store.ts';
 import { eventsOf, UNKNOWN_STORAGE_VERSION } from './model-backend.ts';
 import type { EtcdProcess } from './model-etcd.ts';

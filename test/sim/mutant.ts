@@ -49,7 +49,7 @@ export interface Modules {
   'src/framework/adoption/archived-epoch.ts': typeof import('../../src/framework/adoption/archived-epoch.ts');
   'src/framework/adoption/first-start.ts': typeof import('../../src/framework/adoption/first-start.ts');
   'src/framework/adoption/late-seats.ts': typeof import('../../src/framework/adoption/late-seats.ts');
-  'src/framework/adoption/living-writer.ts': { tracesIn(): Promise<object> };
+  'src/archiving/living-writer.ts': { tracesIn(): Promise<object> };
   'src/framework/adoption/seats-found-in-offers.ts': typeof import('../../src/framework/adoption/seats-found-in-offers.ts');
   'src/framework/api/api-trust.ts': typeof import('../../src/framework/api/api-trust.ts');
   'src/framework/archiving/archive-opening.ts': typeof import('../../src/framework/archiving/archive-opening.ts');

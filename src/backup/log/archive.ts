@@ -279,14 +279,6 @@ function assertPlace(key: string, archive: Archive, epoch: number, document: Epo
 
 const hashOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
-/** Lists all epochs, oldest first. Rejects with an {@link ArchiveError} if any `epoch.json` is unrecoverable. */
-export async function listEpochs(archive: Archive, signal: AbortSignal): Promise<readonly Epoch[]> {
-  const { sound, damaged } = await scanEpochs(archive, signal);
-  const [first] = damaged;
-  if (first !== undefined) throw first.error;
-  return sound;
-}
-
 /** The epochs of an archive, oldest first. */
 export interface Epochs {
   readonly sound: readonly Epoch[];

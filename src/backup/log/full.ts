@@ -13,7 +13,7 @@ import { encodeDocument, type FullDocument, fullDocumentSchema } from '../format
 import { fullDataKey, fullKey, fullName, fullOf, fullsPrefix, thinnedKey } from '../format/object-keys.ts';
 import { SnapshotStream, type SnapshotStreamOptions } from '../snapshot/snapshot-stream.ts';
 import { isNotFound, type ListedObject, type PutOptions } from '../store/store-port.ts';
-import { damageOf, isUnread } from '../store/unreadable-parts.ts';
+import { damageOf } from '../store/unreadable-parts.ts';
 import { type Archive, type Epoch, lineageOf, loadDocument, reopenArchive } from './archive.ts';
 import { createHashCheck, databaseFile, putData, readData, storedBytesOf } from './full-data.ts';
 import { sizeOf } from './log-segments.ts';
@@ -275,24 +275,6 @@ function recentOf(byName: readonly ListedObject[]): readonly ListedObject[] {
     .toSorted((one, other) => (one.storedAtMs ?? 0) - (other.storedAtMs ?? 0))
     .slice(-RECENT_FULLS);
   return byName.slice(byName.findIndex((object) => newest.includes(object)));
-}
-
-/** Lists an epoch's full backups, oldest first. Rejects with an {@link ArchiveError} if any backup is damaged. */
-export async function listFulls(
-  archive: Archive,
-  epoch: Epoch,
-  signal: AbortSignal,
-): Promise<readonly Full[]> {
-  const { sound, damaged } = await scanFulls(archive, epoch, signal);
-  const [first] = damaged;
-  if (first === undefined) return sound;
-  if (isUnread(first.error)) throw first.error;
-  throw new ArchiveError('corrupt', first.error.message, {
-    cause: first.error,
-    hint:
-      `Restore ${fullKey(epoch.document.epoch, first.name)} from a copy of the archive, ` +
-      'or delete its directory to discard the backup.',
-  });
 }
 
 /** Finds out, without reading the data of a full backup, whether it is missing or cut short. */

@@ -1,3 +1,4 @@
+import { awaitNoWriter } from '../../archiving/living-writer.ts';
 import { option, sentences } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Spec } from '../../reconcile/observation.ts';
@@ -8,7 +9,6 @@ import { newTlsRecord } from '../../reconcile/tls/wanted-state.ts';
 import type { SchedulerConfig } from '../config.ts';
 import type { OnWait } from './first-start.ts';
 import { archivedKeys, type InitialDataPorts, lookAtAll } from './initial-data.ts';
-import { awaitNoWriter } from './living-writer.ts';
 
 /**
  * Raises the epoch with which an adoption begins to the newest one in the cluster's backups. Mesos may show only disks

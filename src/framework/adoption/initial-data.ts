@@ -1,4 +1,5 @@
 import type { ArchiveAccess } from '../../archiving/archive-access.ts';
+import { awaitNoWriter } from '../../archiving/living-writer.ts';
 import { type Look, lookAt, ONLY_READS, type Place, placesIn } from '../../archiving/places.ts';
 import { isFollowed } from '../../backup/follow/follower-names.ts';
 import { backoffMs } from '../../base/backoff.ts';
@@ -21,7 +22,6 @@ import type { RecoveryPorts } from '../recovery/recovery-ports.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 import { lookAtKeys } from '../tls/tls-archiver.ts';
 import type { FirstStart, OnWait } from './first-start.ts';
-import { awaitNoWriter } from './living-writer.ts';
 import { isUnconfirmed } from './seats-found-in-offers.ts';
 import { outageAfterUninstall } from './uninstalled-outage.ts';
 

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import type { FullRequests } from '../../archiving/full-requests.ts';
 import { revisionOf } from '../../backup/log/full.ts';
 import { jsonOf } from '../../base/body.ts';
 import { CodedError, describeError } from '../../base/errors.ts';
@@ -9,7 +10,6 @@ import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { operatorOf } from './api-commands.ts';
 import { type ApiContext, type ApiRoute, change, json, problem, status, withView } from './api-routes.ts';
-import type { FullRequests } from './full-requests.ts';
 
 export interface Objection {
   readonly message: string;

@@ -1,3 +1,4 @@
+import { ARCHIVE_SERIES } from '../../archiving/archive-metrics.ts';
 import { assess, type Problem, problemsAt } from '../../assessment/assess.ts';
 import { VERDICTS } from '../../assessment/safety.ts';
 import {
@@ -19,7 +20,6 @@ import {
 import { outlookSchema } from '../../protocol/recovery/outlook.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 import { DRILL_SERIES } from '../drills/drill-metrics.ts';
-import { ARCHIVE_SERIES } from './archive-metrics.ts';
 import { TLS_SERIES } from './tls-metrics.ts';
 
 /** The scheduler's metrics. Every scrape computes them from the latest published cluster status. */

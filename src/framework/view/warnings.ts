@@ -1,3 +1,5 @@
+import { archiveWarningsOf } from '../../archiving/archive-warnings.ts';
+import { formatWarningsOf } from '../../assessment/format-warnings.ts';
 import { type Finding, kindOf } from '../../assessment/problems.ts';
 import { DAY_MS, formatAge } from '../../base/duration.ts';
 import { command, option, optionName, sentences } from '../../base/message.ts';
@@ -9,8 +11,6 @@ import { isSurplus, updateCommandOf } from '../../reconcile/pass.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 import { QUOTA_WARNING_RATIO } from '../../reconcile/space/usage.ts';
 import { describeDifference } from '../members/data-comparison.ts';
-import { archiveWarningsOf } from './archive-warnings.ts';
-import { formatWarningsOf } from './format-warnings.ts';
 import {
   type ControlUrls,
   clockWarningsOf,

@@ -1,9 +1,9 @@
+import { awaitNoWriter, WATCH_MS_MAX } from '../../archiving/living-writer.ts';
 import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { MINUTE_MS } from '../../base/duration.ts';
 import { describeError } from '../../base/errors.ts';
 import type { OnWait } from '../../framework/adoption/first-start.ts';
-import { awaitNoWriter, WATCH_MS_MAX } from '../../framework/adoption/living-writer.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { openArchiveToRead } from '../../runtime/archive/archive-place.ts';
 import { placeOf } from '../../runtime/archive/scheduler-places.ts';

@@ -1,3 +1,4 @@
+import { findWriter, WATCH_MS, WATCH_MS_MAX } from '../../archiving/living-writer.ts';
 import { ArchiveError, isDamage } from '../../backup/errors.ts';
 import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
 import { readSign } from '../../backup/log/sign-of-life.ts';
@@ -5,7 +6,6 @@ import { ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { DeadlineError, withDeadline } from '../../base/deadline.ts';
 import { formatAge } from '../../base/duration.ts';
 import type { Clock } from '../../base/ports.ts';
-import { findWriter, WATCH_MS, WATCH_MS_MAX } from '../../framework/adoption/living-writer.ts';
 
 /**
  * Rejects if a running scheduler or follower writes to the target of a copy (rule H8). Signs of life are not copied, so a target

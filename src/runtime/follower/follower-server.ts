@@ -1,3 +1,4 @@
+import { createFullRequests } from '../../archiving/full-requests.ts';
 import type { Finding } from '../../assessment/problems.ts';
 import type { Clock, Logger, StateStore } from '../../base/ports.ts';
 import type { Follower } from '../../follower/follower.ts';
@@ -5,7 +6,6 @@ import { createFollowerApi } from '../../follower/follower-api.ts';
 import { FOLLOWER_SERIES } from '../../follower/follower-metrics.ts';
 import { assessFollower } from '../../follower/follower-status.ts';
 import { createAudit } from '../../framework/api/api-audit.ts';
-import { createFullRequests } from '../../framework/api/full-requests.ts';
 import type { FollowerStatus } from '../../protocol/api/follower-status.ts';
 import { createRegistry } from '../../protocol/api/metric-series.ts';
 import { urlOf } from '../../protocol/launch.ts';

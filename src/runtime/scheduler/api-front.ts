@@ -1,5 +1,6 @@
 import { Hono } from 'hono';
 import { collectDefaultMetrics } from 'prom-client';
+import { createFullRequests } from '../../archiving/full-requests.ts';
 import { ArchiveError } from '../../backup/errors.ts';
 import type { Clock, Leadership, LeadershipTerm, Logger, StateStore } from '../../base/ports.ts';
 import { type ApiOptions, createApi } from '../../framework/api/api.ts';
@@ -10,7 +11,6 @@ import type { Liveness } from '../../framework/api/api-health.ts';
 import { withUnavailablePage } from '../../framework/api/api-root.ts';
 import type { ApiEnvironment } from '../../framework/api/api-routes.ts';
 import { createStandbyApi, type Relay } from '../../framework/api/api-standby.ts';
-import { createFullRequests } from '../../framework/api/full-requests.ts';
 import type { SchedulerConfig } from '../../framework/config.ts';
 import { historyOf } from '../../framework/page/page-data.ts';
 import { SchedulerError } from '../../framework/scheduler-error.ts';

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import type { ArchiverStatus } from '../../../src/backup/archiver/archiver-status.ts';
 import { FLUSH_MS_MAX } from '../../../src/backup/archiver/shutdown.ts';
-import { listFulls } from '../../../src/backup/log/full.ts';
 import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
 import { scheduleOf } from '../../../src/protocol/options/schedule.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { createChance } from '../../sim/prng.ts';
 import { createVirtualClock, type VirtualClock } from '../../sim/virtual-clock.ts';
 import { createFakeMember, type FakeMember } from '../fake-member.ts';
+import { listFulls } from '../listings.ts';
 import { contentOf, never, sampleArchive, sampleRevisions, shown } from '../sample-log.ts';
 import { type Place, type Run, type RunOptions, start } from './archiver-run.ts';
 

@@ -1,11 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import { listFulls, verifyFull } from '../../../src/backup/log/full.ts';
+import { verifyFull } from '../../../src/backup/log/full.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { createChance } from '../../sim/prng.ts';
 import { clock, until } from '../../wait.ts';
 import { failingStore } from '../failing-store.ts';
 import { createFakeMember, type FakeMember } from '../fake-member.ts';
+import { listFulls } from '../listings.ts';
 import { contentOf, never, sampleArchive, sampleRevisions, shown } from '../sample-log.ts';
 import { type Place, type Run, start } from './archiver-run.ts';
 

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { listFulls } from '../../../src/backup/log/full.ts';
 import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { createChance } from '../../sim/prng.ts';
 import { createVirtualClock, type VirtualClock } from '../../sim/virtual-clock.ts';
 import { failingStore } from '../failing-store.ts';
 import { createFakeMember, type FakeMember } from '../fake-member.ts';
+import { listFulls } from '../listings.ts';
 import { contentOf, never, sampleArchive, sampleRevisions, shown } from '../sample-log.ts';
 import { type Place, type Run, type RunOptions, start } from './archiver-run.ts';
 

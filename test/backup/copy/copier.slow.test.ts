@@ -3,8 +3,8 @@ import { Copier } from '../../../src/backup/copy/copier.ts';
 import { openCopy } from '../../../src/backup/copy/open-copy.ts';
 import { ArchiveError } from '../../../src/backup/errors.ts';
 import { fullDataKey, segmentKey, TLS_KEY } from '../../../src/backup/format/object-keys.ts';
-import { type Archive, listEpochs, openArchive } from '../../../src/backup/log/archive.ts';
-import { dropFull, listFulls } from '../../../src/backup/log/full.ts';
+import { type Archive, openArchive } from '../../../src/backup/log/archive.ts';
+import { dropFull } from '../../../src/backup/log/full.ts';
 import { findLogEnd } from '../../../src/backup/log/log-end.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
@@ -16,6 +16,7 @@ import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { clock } from '../../wait.ts';
 import { failingStore } from '../failing-store.ts';
+import { listEpochs, listFulls } from '../listings.ts';
 import { contentOf, never, sampleArchive, sampleRevisions, sampleWriter, shown } from '../sample-log.ts';
 import { BASE, KEYS, meaningOf, SampleHistory } from './sample-history.ts';
 

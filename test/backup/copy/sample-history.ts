@@ -1,14 +1,8 @@
 import { createHash } from 'node:crypto';
 import type { ArchiveFormat, Proof } from '../../../src/backup/format/documents.ts';
 import { TLS_KEY } from '../../../src/backup/format/object-keys.ts';
-import {
-  type Archive,
-  beginEpoch,
-  createArchive,
-  type Epoch,
-  listEpochs,
-} from '../../../src/backup/log/archive.ts';
-import { type Full, listFulls, putFull } from '../../../src/backup/log/full.ts';
+import { type Archive, beginEpoch, createArchive, type Epoch } from '../../../src/backup/log/archive.ts';
+import { type Full, putFull } from '../../../src/backup/log/full.ts';
 import { findLogEnd } from '../../../src/backup/log/log-end.ts';
 import { readLog } from '../../../src/backup/log/log-reader.ts';
 import type { LogWriter } from '../../../src/backup/log/log-writer.ts';
@@ -17,6 +11,7 @@ import { type ArchiveStore, partsOf } from '../../../src/backup/store/store-port
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { RECOVERY_REPORT } from '../../framework/sample-recovery.ts';
 import { clock } from '../../wait.ts';
+import { listEpochs, listFulls } from '../listings.ts';
 import { never, sampleRevision, sampleRevisions, sampleWriter, shown } from '../sample-log.ts';
 import { smallestBackend } from '../smallest-backend.ts';
 

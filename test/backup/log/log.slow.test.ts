@@ -3,7 +3,7 @@ import { ArchiveError } from '../../../src/backup/errors.ts';
 import type { Proof } from '../../../src/backup/format/documents.ts';
 import { readEvent } from '../../../src/backup/format/events.ts';
 import { segmentKey } from '../../../src/backup/format/object-keys.ts';
-import { beginEpoch, createArchive, listEpochs, openArchive } from '../../../src/backup/log/archive.ts';
+import { beginEpoch, createArchive, openArchive } from '../../../src/backup/log/archive.ts';
 import { findLogEnd } from '../../../src/backup/log/log-end.ts';
 import { readLog } from '../../../src/backup/log/log-reader.ts';
 import { headerOf } from '../../../src/backup/log/log-segments.ts';
@@ -11,6 +11,7 @@ import type { LogWriter } from '../../../src/backup/log/log-writer.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { failingStore } from '../failing-store.ts';
+import { listEpochs } from '../listings.ts';
 import {
   contentOf,
   never,

@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { findArchiveEnd } from '../../../src/archiving/archive-end.ts';
 import { segmentKey } from '../../../src/backup/format/object-keys.ts';
-import { listFulls } from '../../../src/backup/log/full.ts';
 import { readLog } from '../../../src/backup/log/log-reader.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
@@ -11,6 +10,7 @@ import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { clock, until } from '../../wait.ts';
 import { start } from '../archiver/archiver-run.ts';
 import { createFakeMember } from '../fake-member.ts';
+import { listFulls } from '../listings.ts';
 import { buildInMemory } from '../recovery/build-in-memory.ts';
 import { hashOf, ModelArchive, puts, snapshotOf } from '../recovery/model-archive.ts';
 import { never, sampleArchive, sampleRevisions, sampleWriter } from '../sample-log.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { fullDataKey, fullKey, fullName, segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { beginEpoch, createArchive } from '../../../src/backup/log/archive.ts';
-import { listFulls, markThinned, revisionOf } from '../../../src/backup/log/full.ts';
+import { markThinned, revisionOf } from '../../../src/backup/log/full.ts';
 import { findBounds } from '../../../src/backup/log/log-search.ts';
 import { findAncestry } from '../../../src/backup/restore/ancestry.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
@@ -19,6 +19,7 @@ import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { clock } from '../../wait.ts';
+import { listFulls } from '../listings.ts';
 import { never, sampleRevisions, sampleWriter } from '../sample-log.ts';
 import { DAY_MS, put, putFull } from './fake-full.ts';
 

@@ -11,7 +11,7 @@ import {
   retentionKey,
   THINNED_LIST_KEY,
 } from '../../../src/backup/format/object-keys.ts';
-import { type Archive, listEpochs } from '../../../src/backup/log/archive.ts';
+import type { Archive } from '../../../src/backup/log/archive.ts';
 import { changeRetention, readRetention } from '../../../src/backup/log/stored-retention.ts';
 import { restoreAsRecovery, testRestore } from '../../../src/backup/restore/recovery-restore.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
@@ -35,6 +35,7 @@ import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { clock } from '../../wait.ts';
 import { fullAt } from '../aged-archive.ts';
 import { failingStore } from '../failing-store.ts';
+import { listEpochs } from '../listings.ts';
 import { createMemoryWorkDirectory } from '../memory-work-directory.ts';
 import { never } from '../sample-log.ts';
 import { yearArchive } from './year-archive.ts';

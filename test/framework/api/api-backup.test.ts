@@ -1,12 +1,12 @@
 import { Hono } from 'hono';
 import { describe, expect, test } from 'vitest';
+import { createFullRequests } from '../../../src/archiving/full-requests.ts';
 import { ArchiveError } from '../../../src/backup/errors.ts';
 import type { Full } from '../../../src/backup/log/full.ts';
 import type { Clock } from '../../../src/base/ports.ts';
 import { mountRoutes } from '../../../src/framework/api/api-access.ts';
 import { backupRoutes } from '../../../src/framework/api/api-backup.ts';
 import type { ApiEnvironment } from '../../../src/framework/api/api-routes.ts';
-import { createFullRequests } from '../../../src/framework/api/full-requests.ts';
 import { backupAnswerSchema } from '../../../src/protocol/api/answers.ts';
 import type { PublishedArchive } from '../../../src/protocol/api/archive-view.ts';
 import { sampleArchive, sampleView } from '../sample-view.ts';

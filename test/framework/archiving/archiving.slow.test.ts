@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { beginEpoch, createArchive, listEpochs, openArchive } from '../../../src/backup/log/archive.ts';
-import { listFulls } from '../../../src/backup/log/full.ts';
+import { beginEpoch, createArchive, openArchive } from '../../../src/backup/log/archive.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
 import { NO_ARCHIVING } from '../../../src/framework/archiving/archiving.ts';
 import { sourcesOf } from '../../../src/framework/archiving/passes.ts';
 import type { MemberState } from '../../../src/reconcile/decision.ts';
 import { FAKE_CLUSTER } from '../../backup/fake-member.ts';
+import { listEpochs, listFulls } from '../../backup/listings.ts';
 import { contentOf, never, sampleRevisions, sampleWriter, shown } from '../../backup/sample-log.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { probe, status } from '../fake-master.ts';

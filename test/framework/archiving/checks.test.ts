@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import type { ArchiveAccess } from '../../../src/archiving/archive-access.ts';
+import { archiveWarningsOf } from '../../../src/archiving/archive-warnings.ts';
 import { lastTestOf } from '../../../src/assessment/archive-status.ts';
 import { TESTS_KEY } from '../../../src/backup/format/object-keys.ts';
 import { ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
-import { archiveWarningsOf } from '../../../src/framework/view/archive-warnings.ts';
 import { scheduleOf } from '../../../src/protocol/options/schedule.ts';
 import { never } from '../../backup/sample-log.ts';
 import { FORMED, world } from './archiving-world.ts';

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { awaitNoWriter } from '../../../src/archiving/living-writer.ts';
 import type { Finding } from '../../../src/assessment/problems.ts';
 import { beginEpoch, openArchive } from '../../../src/backup/log/archive.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
-import { awaitNoWriter } from '../../../src/framework/adoption/living-writer.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import { refuseIfInUse } from '../../../src/runtime/archive/copy-target.ts';
 import { never } from '../../backup/sample-log.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { ArchiveAccess } from '../../../src/archiving/archive-access.ts';
+import { archiveWarningsOf } from '../../../src/archiving/archive-warnings.ts';
 import { readEvent } from '../../../src/backup/format/events.ts';
-import { archiveWarningsOf } from '../../../src/framework/view/archive-warnings.ts';
 import type { SeenPlace } from '../../../src/reconcile/places/sight.ts';
 import { otherEvent } from '../../backup/copy/other-writes.ts';
 import { failingStore } from '../../backup/failing-store.ts';

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
+import { archiveWarningsOf } from '../../../src/archiving/archive-warnings.ts';
 import { assess } from '../../../src/assessment/assess.ts';
 import { withMessageFields } from '../../../src/base/message.ts';
 import type { PageData } from '../../../src/framework/page/page-data.ts';
 import { answersOf } from '../../../src/framework/page/safety.ts';
 import { statusPage } from '../../../src/framework/page/status-page.ts';
-import { archiveWarningsOf } from '../../../src/framework/view/archive-warnings.ts';
 import type { PublishedArchive, PublishedCopy } from '../../../src/protocol/api/archive-view.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
 import { sampleArchive, sampleMember } from '../sample-view.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { archiveWarningsOf } from '../../../src/archiving/archive-warnings.ts';
 import { kindOf } from '../../../src/assessment/problems.ts';
-import { archiveWarningsOf } from '../../../src/framework/view/archive-warnings.ts';
 import type { PublishedArchive } from '../../../src/protocol/api/archive-view.ts';
 import { sampleArchive, sampleView } from '../sample-view.ts';
 

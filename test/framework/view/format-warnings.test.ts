@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { formatWarningsOf } from '../../../src/framework/view/format-warnings.ts';
+import { formatWarningsOf } from '../../../src/assessment/format-warnings.ts';
 
 const membersOf = (...versions: readonly (string | null)[]) =>
   versions.map((etcdVersion, index) => ({ slot: `etcd-${index}`, etcdVersion }));

@@ -1,11 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { readEvent } from '../../../src/backup/format/events.ts';
 import { fullDataKey } from '../../../src/backup/format/object-keys.ts';
-import { type Archive, type Epoch, listEpochs, openArchive } from '../../../src/backup/log/archive.ts';
-import { type Full, listFulls } from '../../../src/backup/log/full.ts';
+import { type Archive, type Epoch, openArchive } from '../../../src/backup/log/archive.ts';
+import type { Full } from '../../../src/backup/log/full.ts';
 import { readLog } from '../../../src/backup/log/log-reader.ts';
 import { readRetention } from '../../../src/backup/log/stored-retention.ts';
 import { assert } from '../../../src/base/assert.ts';
+import { listEpochs, listFulls } from '../../backup/listings.ts';
 import { snapshotIn } from '../archive-checks.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../memory-archive-store.ts';
 import { storeOf } from '../model-backend.ts';

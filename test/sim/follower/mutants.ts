@@ -58,7 +58,7 @@ const BUGS: readonly Mutant[] = [
     about: 'a standby takes over from a writer that leaves signs of life (F4)',
     fault: 'store away',
     replace: {
-      'src/framework/adoption/living-writer.ts': { tracesIn: () => () => Promise.resolve({ sign: null }) },
+      'src/archiving/living-writer.ts': { tracesIn: () => () => Promise.resolve({ sign: null }) },
     },
   },
   {

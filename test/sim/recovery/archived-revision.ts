@@ -1,10 +1,11 @@
 import { ArchiveError } from '../../../src/backup/errors.ts';
 import { fullDataKey } from '../../../src/backup/format/object-keys.ts';
 import { readSegment } from '../../../src/backup/format/segment.ts';
-import { listEpochs, openArchive } from '../../../src/backup/log/archive.ts';
-import { listFulls, revisionOf } from '../../../src/backup/log/full.ts';
+import { openArchive } from '../../../src/backup/log/archive.ts';
+import { revisionOf } from '../../../src/backup/log/full.ts';
 import { readLog } from '../../../src/backup/log/log-reader.ts';
 import { partsOf } from '../../../src/backup/store/store-port.ts';
+import { listEpochs, listFulls } from '../../backup/listings.ts';
 import type { MemoryArchiveStore } from '../memory-archive-store.ts';
 
 /**

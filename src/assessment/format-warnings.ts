@@ -1,7 +1,7 @@
-import type { Finding } from '../../assessment/problems.ts';
-import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
-import type { PublishedMember } from '../../protocol/api/view.ts';
-import { untestedOf } from '../../protocol/etcd-versions.ts';
+import type { PublishedArchive } from '../protocol/api/archive-view.ts';
+import type { PublishedMember } from '../protocol/api/view.ts';
+import { untestedOf } from '../protocol/etcd-versions.ts';
+import type { Finding } from './problems.ts';
 
 const REMEDY = 'Update etcd-mesos, or downgrade etcd';
 

@@ -1,6 +1,6 @@
-import type { TakenFull } from '../../archiving/verified-fulls.ts';
-import { keepNewest } from '../../base/newest-entries.ts';
-import type { Clock } from '../../base/ports.ts';
+import { keepNewest } from '../base/newest-entries.ts';
+import type { Clock } from '../base/ports.ts';
+import type { TakenFull } from './verified-fulls.ts';
 
 /** Tracks requested full backups. A backup can outlast an HTTP request, so clients poll for the result by ID. */
 export interface FullRequests {

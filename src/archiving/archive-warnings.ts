@@ -1,17 +1,17 @@
-import { isClosedGap, LAG_MS_MAX, LATE_MS, testDelayOf } from '../../assessment/archive-status.ts';
-import { COPY_LAG_MS_MAX, standInText } from '../../assessment/copy-status.ts';
-import type { Finding } from '../../assessment/problems.ts';
-import { formatAge } from '../../base/duration.ts';
-import { command, option, readMessage, sentences } from '../../base/message.ts';
-import { firstOf } from '../../base/printable-text.ts';
+import { isClosedGap, LAG_MS_MAX, LATE_MS, testDelayOf } from '../assessment/archive-status.ts';
+import { COPY_LAG_MS_MAX, standInText } from '../assessment/copy-status.ts';
+import type { Finding } from '../assessment/problems.ts';
+import { formatAge } from '../base/duration.ts';
+import { command, option, readMessage, sentences } from '../base/message.ts';
+import { firstOf } from '../base/printable-text.ts';
 import {
   gapsAfterFirstBackup,
   isInUse,
   type PublishedArchive,
   type PublishedCopy,
-} from '../../protocol/api/archive-view.ts';
-import type { PlaceName } from '../../protocol/record/recovery.ts';
-import { PLACE_WORDS } from '../../reconcile/places/sight.ts';
+} from '../protocol/api/archive-view.ts';
+import type { PlaceName } from '../protocol/record/recovery.ts';
+import { PLACE_WORDS } from '../reconcile/places/sight.ts';
 
 /** Returns warnings about archive problems that could cause data loss or prevent a restore. */
 export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: number): readonly Finding[] {

@@ -1,14 +1,13 @@
-import { SIGN_MS } from '../../archiving/life-keeper.ts';
-import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
-import { findLogEnd } from '../../backup/log/log-end.ts';
-import { readSign, type SignOfLife } from '../../backup/log/sign-of-life.ts';
-import { orAborted, withDeadline } from '../../base/deadline.ts';
-import { formatAge, MINUTE_MS } from '../../base/duration.ts';
-import { joinMessages, option, sentences } from '../../base/message.ts';
-import type { Clock, Logger } from '../../base/ports.ts';
-import { runningClock } from '../../base/running-clock.ts';
-import { WATCHING } from '../../protocol/released-sentences.ts';
-import type { OnWait } from './first-start.ts';
+import { type Archive, scanEpochs } from '../backup/log/archive.ts';
+import { findLogEnd } from '../backup/log/log-end.ts';
+import { readSign, type SignOfLife } from '../backup/log/sign-of-life.ts';
+import { orAborted, withDeadline } from '../base/deadline.ts';
+import { formatAge, MINUTE_MS } from '../base/duration.ts';
+import { joinMessages, type Message, option, sentences } from '../base/message.ts';
+import type { Clock, Logger } from '../base/ports.ts';
+import { runningClock } from '../base/running-clock.ts';
+import { WATCHING } from '../protocol/released-sentences.ts';
+import { SIGN_MS } from './life-keeper.ts';
 
 /** Long enough for one sign of life to be late or lost. */
 export const WATCH_MS = 2 * SIGN_MS + 5_000;
@@ -21,7 +20,7 @@ export interface WatchOptions {
   readonly archives: readonly Archive[];
   /** The newest epoch in any place. */
   readonly epoch: number;
-  readonly onWait: OnWait;
+  readonly onWait: (wait: { code: 'archive-watched' | 'archive-in-use'; message: Message }) => void;
   readonly clock: Clock;
   readonly log: Logger;
 }

@@ -4,9 +4,9 @@ import {
   gapsAfterFirstBackup,
   type PublishedArchive,
   type PublishedCopy,
-} from '../../protocol/api/archive-view.ts';
-import { labelled, type MetricSeries, one, secondsOf } from '../../protocol/api/metric-series.ts';
-import type { PublishedView } from '../../protocol/api/view.ts';
+} from '../protocol/api/archive-view.ts';
+import { labelled, type MetricSeries, one, secondsOf } from '../protocol/api/metric-series.ts';
+import type { PublishedView } from '../protocol/api/view.ts';
 
 type Series = MetricSeries<Pick<PublishedView, 'archive'>>;
 
