@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 import module from 'node:module';
+import { setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net';
 import { join } from 'node:path';
 import { BUILD_ID } from '../base/build.ts';
 import { markAsError } from '../runtime/log/journal.ts';
@@ -18,6 +19,9 @@ if (major < 22 || (major === 22 && minor < 22)) {
   process.exit(1);
 }
 enterSandbox();
+// If a name has a further address, Node.js gives up on the first after 250 ms, so a distant server is never reached.
+// This is half of the time that we allow for a connection.
+setDefaultAutoSelectFamilyAttemptTimeout(2500);
 // Requires Node.js 24.12. Older versions cache the code separately for each path, and a member can run the program from
 // a different path in each task.
 if (BUILD_ID !== 'source' && (major > 24 || (major === 24 && minor >= 12))) {

@@ -38,7 +38,9 @@ export function connectToMember(
   onread: OnReadOpts,
   onReady: () => void,
 ): Socket {
-  const options = { host, port, ...SOCKET_OPTIONS, onread };
+  // An address that drops packets must leave time for the name's next one.
+  const autoSelectFamilyAttemptTimeout = CONNECT_MS_MAX / 2;
+  const options = { host, port, ...SOCKET_OPTIONS, autoSelectFamilyAttemptTimeout, onread };
   const socket =
     tls === undefined
       ? connect(options)
