@@ -3,6 +3,8 @@ import path from 'node:path';
 import { unlessAbsent } from './unless-absent.ts';
 
 export interface Mount {
+  readonly id: string;
+  readonly parentId: string;
   readonly point: string;
   readonly type: string;
   /** Such as `/dev/sda1`, or a dataset of ZFS. */
@@ -16,8 +18,10 @@ export async function readMounts(): Promise<readonly Mount[]> {
 }
 
 export function parseMountInfo(text: string): readonly Mount[] {
-  const lines = text.matchAll(/^\d+ \d+ (\S+) \S+ (\S+) .*? - (\S+) (\S*)/gm);
-  return Array.from(lines, ([, device = '', point = '', type = '', source = '']) => ({
+  const lines = text.matchAll(/^(\d+) (\d+) (\S+) \S+ (\S+) .*? - (\S+) (\S*)/gm);
+  return Array.from(lines, ([, id = '', parentId = '', device = '', point = '', type = '', source = '']) => ({
+    id,
+    parentId,
     point: unescapePath(point),
     type,
     source: unescapePath(source),
@@ -31,12 +35,21 @@ const unescapePath = (text: string): string =>
 const isAtOrBelow = (folder: string, point: string): boolean =>
   point === '/' || `${folder}/`.startsWith(`${point}/`);
 
-/** @param folder after its links */
+/**
+ * The list also has mounts that a later one covers. So this walks down as the kernel does: from each mount into the
+ * first of its children that the path meets.
+ * @param folder after its links
+ */
 export function mountAt(folder: string, mounts: readonly Mount[]): Mount | undefined {
-  return mounts
+  const onPath = mounts
     .filter(({ point }) => isAtOrBelow(folder, point))
-    .toSorted((one, other) => one.point.length - other.point.length)
-    .at(-1);
+    .toSorted((one, other) => one.point.length - other.point.length);
+
+  const enter = (mount: Mount): Mount => {
+    const child = onPath.find((other) => other !== mount && other.parentId === mount.id);
+    return child === undefined ? mount : enter(child);
+  };
+  return onPath[0] && enter(onPath[0]);
 }
 
 /**

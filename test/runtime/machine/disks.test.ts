@@ -41,7 +41,11 @@ const MOUNTS = parseMountInfo(`20 1 8:1 / / rw shared:1 - ext4 /dev/root rw
 27 20 0:43 / /memory rw - tmpfs tmpfs rw
 28 20 252:0 / /zram rw - ext4 /dev/zram0 rw
 29 20 0:44 / /nas rw - autofs systemd-1 rw
-30 29 0:45 / /nas rw - nfs4 nas:/etcd rw`);
+30 29 0:45 / /nas rw - nfs4 nas:/etcd rw
+31 20 8:16 / /covered/etcd rw - ext4 /dev/sdy rw
+32 20 0:47 / /covered rw - tmpfs tmpfs rw
+33 34 8:16 / /moved/etcd rw - ext4 /dev/sdy rw
+34 20 0:48 / /moved rw - tmpfs tmpfs rw`);
 
 test.for([
   ['/var/backups', ['sdx']],
@@ -53,6 +57,8 @@ test.for([
   ['/dataset/etcd', ['pool tank']],
   ['/memory/etcd', ['memory']],
   ['/zram/etcd', ['memory']],
+  ['/covered/etcd', ['memory']],
+  ['/moved/etcd', ['sdy']],
   ['/nas/etcd', ['file system 0:45']],
 ] as const)('%s is on %j', async ([folder, disks]) => {
   expect(await disksUnder(folder, { mounts: MOUNTS, sysfs: root })).toEqual(disks);
@@ -68,7 +74,10 @@ test('a mount point of fstab counts after its links, also while their target is 
   expect(folder).toBe(join(point, 'etcd'));
   expect(await missingMountIn(folder, fstab, MOUNTS)).toBe(point);
 
-  const mounted = [...MOUNTS, { point, type: 'nfs', source: 'nas:/etcd', device: '0:46' }];
+  const mounted = [
+    ...MOUNTS,
+    { id: '35', parentId: '20', point, type: 'nfs', source: 'nas:/etcd', device: '0:46' },
+  ];
   expect(await missingMountIn(folder, fstab, mounted)).toBeNull();
 });
 
