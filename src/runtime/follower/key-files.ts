@@ -1,8 +1,8 @@
 import { stat } from 'node:fs/promises';
 import type { Finding } from '../../assessment/problems.ts';
+import { MINUTE_MS } from '../../base/duration.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { readArchiveKey } from '../archive/archive-place.ts';
-import { sharedRead } from '../machine/shared-read.ts';
 
 /* A follower encrypts with the key that it read at its start. If the file is replaced, that may be the last copy. */
 
@@ -15,43 +15,60 @@ export interface KeyFiles {
 interface KeyFile {
   readonly file: string;
   readonly id: string;
-  readonly readId: () => Promise<string | null>;
+  /** Whether the last read that has ended found the key. */
+  isSame: boolean;
+  /** When the read that is under way began. */
+  readingSinceMs: number | null;
 }
 
 const CHECK_MS = 10_000;
+/** A slow read says nothing about the key. One that takes this long hangs. */
+const READ_MS_MAX = 5 * MINUTE_MS;
 
 export async function openKeyFiles(
   files: readonly (string | null)[],
   clock: Clock,
   log: Pick<Logger, 'warn'>,
+  readId: (file: string) => Promise<string | null> = readKeyId,
 ): Promise<KeyFiles> {
   const keys: KeyFile[] = [];
   for (const file of new Set(files.filter((one) => one !== null))) {
-    const id = await readKeyId(file);
-    if (id !== null) keys.push({ file, id, readId: sharedRead(clock, () => readKeyId(file)) });
+    const id = await readId(file);
+    if (id !== null) keys.push({ file, id, isSame: true, readingSinceMs: null });
   }
 
-  const changed = new Map<string, Finding>();
-  const check = async ({ file, id, readId }: KeyFile): Promise<void> => {
-    if ((await readId().catch(() => null)) === id) {
-      changed.delete(file);
+  const note = (key: KeyFile, isSame: boolean): void => {
+    if (key.isSame && !isSame) log.warn('a key file has changed', { problem: warningOf(key).message });
+    key.isSame = isSame;
+  };
+
+  const check = async (key: KeyFile): Promise<void> => {
+    // A further read of a file system that hangs would block a further thread.
+    if (key.readingSinceMs !== null) {
+      if (clock.monotonicMs() - key.readingSinceMs > READ_MS_MAX) note(key, false);
       return;
     }
 
-    const message = `the backups are encrypted with key ${id}, which can no longer be read from ${file}`;
-    if (!changed.has(file)) log.warn('a key file has changed', { problem: message });
-    changed.set(file, { code: 'key-file-changed', message });
+    key.readingSinceMs = clock.monotonicMs();
+    const id = await readId(key.file).catch(() => null);
+    key.readingSinceMs = null;
+    note(key, id === key.id);
   };
 
   return {
-    warnings: () => [...changed.values()],
+    warnings: () => keys.filter(({ isSame }) => !isSame).map(warningOf),
     async watch(signal) {
       while (!signal.aborted) {
-        await Promise.all(keys.map(check));
+        for (const key of keys) void check(key);
         await clock.sleep(CHECK_MS, signal);
       }
     },
   };
+}
+
+function warningOf({ file, id }: KeyFile): Finding {
+  const message = `the backups are encrypted with key ${id}, which can no longer be read from ${file}`;
+  return { code: 'key-file-changed', message };
 }
 
 /** Returns `null` for a pipe, which can be read only once. */
