@@ -5,7 +5,7 @@ import type { UnaryMethod } from './messages.ts';
 import { type AuthState, EtcdError } from './port.ts';
 import { bytesOf, decodeFields, encodeFields, textOf, textsOf, uint64Of } from './protobuf.ts';
 
-type Call = <Request, Response>(
+export type Call = <Request, Response>(
   method: UnaryMethod<Request, Response>,
   request: Request,
   signal: AbortSignal,

@@ -7,13 +7,13 @@ import {
   Metadata,
   type ServiceError,
 } from '@grpc/grpc-js';
-import { jsonOf, readBody } from '../base/body.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { describeError, hasCode } from '../base/errors.ts';
 import { hasPort, portOf, withoutBrackets } from '../base/http-address.ts';
 import type { Clock, HttpTransport } from '../base/ports.ts';
 import type { Right } from '../base/rights.ts';
 import { authenticate, readAuthState, readRights } from './auth-calls.ts';
+import { askClusterVersion, fetchClusterVersion } from './cluster-version.ts';
 import { etcdErrorOf, provesQuorum } from './error-texts.ts';
 import type { RootPassword } from './login.ts';
 import {
@@ -164,34 +164,14 @@ export async function requestAuthState(
 ): Promise<AuthState | null> {
   if (transport === null) return null;
   try {
-    return await readAuthState(
-      { call, transport, url },
-      await fetchClusterVersion(transport, url, signal),
-      signal,
+    const version = await fetchClusterVersion(transport, url, signal).catch(
+      async () => await askClusterVersion(call, url, signal),
     );
+    return await readAuthState({ call, transport, url }, version, signal);
   } catch (cause) {
     if (cause instanceof EtcdError) throw cause;
     throw new EtcdError(signal.aborted ? 'aborted' : 'unavailable', describeError(cause), { cause });
   }
-}
-
-/** The maximum size of a `/version` response. A normal response is about 50 bytes. */
-const VERSION_BYTES_MAX = 4096;
-
-async function fetchClusterVersion(
-  transport: HttpTransport,
-  url: string,
-  signal: AbortSignal,
-): Promise<string | null> {
-  const response = await transport.request({
-    method: 'GET',
-    url: new URL('/version', url).href,
-    headers: {},
-    signal,
-  });
-  const { text } = await readBody(response.body, VERSION_BYTES_MAX);
-  const etcdcluster = (jsonOf(text) as { etcdcluster?: unknown } | undefined)?.etcdcluster;
-  return typeof etcdcluster === 'string' && /^\d+\.\d+\.\d+/.test(etcdcluster) ? etcdcluster : null;
 }
 
 type Call = ReturnType<typeof openChannel>['call'];

@@ -8,8 +8,9 @@ import { listFulls } from '../backup/listings.ts';
 import { never } from '../backup/sample-log.ts';
 import { type StreamSubject, streamClientContract } from '../contract/stream-client.ts';
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';
-import { clock, until } from '../wait.ts';
+import { clock, freePorts, until } from '../wait.ts';
 import { type EtcdBinary, etcdBinaries } from './binaries.ts';
+import { startExternalCluster } from './external-cluster.ts';
 import { createKvClient } from './kv-client.ts';
 import { awaitLeader, startPlainCluster } from './plain-cluster.ts';
 
@@ -51,6 +52,21 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
   'etcd %s',
   ([, binary]) => {
     streamClientContract(async () => await startSubject(binary));
+
+    test('a port without HTTP, as that of K3s, shows the state of the users', async (context) => {
+      const [httpPort] = await freePorts(1);
+      const flags = [`--listen-client-http-urls=http://127.0.0.1:${httpPort}`];
+      const { minor, patch } = binary.version;
+      context.skip(minor === 4 && patch < 26, 'this etcd lacks the flag');
+      const etcd = await startExternalCluster(context, binary, { flags });
+      const client = createStreamClient({ url: etcd.url }, clock, createHttpTransport());
+      context.onTestFinished(() => client.close());
+
+      await etcd.run('role add reader');
+
+      if (minor === 4) await expect(client.authState(never)).rejects.toThrow('serves no HTTP');
+      else expect(await client.authState(never)).toEqual({ isEnabled: false, revision: 2n });
+    });
 
     test('adding a user triggers a full backup', async () => {
       const subject = await startSubject(binary);
