@@ -47,7 +47,12 @@ export async function startOperator(): Promise<Operator> {
 }
 
 function applyDiff(file: string, diff: string): void {
-  const without = (lines: RegExp): string => diff.replaceAll(lines, '').replaceAll(/^./gm, '');
+  // Two replaced lines need not be neighbours in the file.
+  for (const hunk of diff.split(/(?<=^\+.*\n)(?=-)/m)) applyHunk(file, hunk);
+}
+
+function applyHunk(file: string, hunk: string): void {
+  const without = (lines: RegExp): string => hunk.replaceAll(lines, '').replaceAll(/^./gm, '');
   const before = without(/^\+.*\n/gm);
   const text = readFileSync(file, 'utf8');
   expect(text).toContain(before);
