@@ -4,7 +4,6 @@ import { S3Client } from '@aws-sdk/client-s3';
 import { getProfileName, loadSharedConfigFiles } from '@smithy/core/config';
 import { S3_REGION_DEFAULT } from '../../protocol/stores/s3.ts';
 import { trustedContext } from '../http/trusted-certificates.ts';
-import { readAwsSettings } from './aws-settings.ts';
 import { isCredentialsError, regionNamedBy } from './s3-errors.ts';
 import { proxyFor } from './s3-proxy.ts';
 
@@ -49,7 +48,6 @@ const IDLE_CONNECTIONS_MAX = 32;
 
 /** @param idleMsMax the socket idle timeout */
 export async function connectS3(location: S3Location, idleMsMax: number): Promise<S3Connection> {
-  await readAwsSettings();
   let region = location.region ?? (await defaultRegion());
   const isPlain = location.endpoint?.startsWith('http:') === true;
   // The S3 client reports an invalid region later.
@@ -92,7 +90,6 @@ export async function connectS3(location: S3Location, idleMsMax: number): Promis
       const isFixed = location.credentials !== null && typeof location.credentials !== 'function';
       if (isFixed || !isCredentialsError(error)) return false;
       // Re-read the AWS credential files, because temporary credentials may have been renewed.
-      await readAwsSettings();
       await loadSharedConfigFiles({ ignoreCache: true });
       await client.config.credentials({ forceRefresh: true });
       return true;

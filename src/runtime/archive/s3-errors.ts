@@ -2,7 +2,6 @@ import { S3ServiceException } from '@aws-sdk/client-s3';
 import { ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { describeError } from '../../base/errors.ts';
 import { isUntrusted } from '../http/trusted-certificates.ts';
-import { problemsOfAwsSettings } from './aws-settings.ts';
 
 /** Converts S3 errors to archive store errors. */
 
@@ -149,9 +148,6 @@ export function regionNamedBy(error: unknown): string | null {
 /** Describes an error using the server's error name and message. */
 function describeResponse(error: unknown): string {
   const status = statusOf(error);
-  if (error instanceof Error && error.name === 'CredentialsProviderError') {
-    return [describeError(error), ...problemsOfAwsSettings()].join('; ');
-  }
   if (status === null || !(error instanceof Error)) return describeError(error);
   const message =
     error instanceof S3ServiceException && error.name !== 'Unknown'
