@@ -1,16 +1,28 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { constants, existsSync, readFileSync } from 'node:fs';
 import { glob, mkdir, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { build } from 'esbuild';
+import { type Zippable, zipSync } from 'fflate';
 import { BUNDLE } from './bundle.ts';
 import { listManualFiles } from './manual-files.ts';
-import { type ZipEntry, zipOf } from './zip.ts';
 
 const root = path.resolve(import.meta.dirname, '..');
 const dist = path.join(root, 'dist');
 const NODE = 'node-x86_64';
 /** Leaves out the source maps, and the compile cache, which differs from build to build. */
 const PROGRAM_FILES = ['package.json', 'bom.cdx.json', '{.,chunks}/*.{js,LEGAL.txt}'];
+
+/** Readers apply an entry's permissions only if the entry was made on Unix. */
+const MADE_ON_UNIX = 3;
+/** A zip stores local time, so this gives the same bytes in every time zone. */
+const FIXED_TIME = new Date(1980, 0, 1);
+
+interface ZipEntry {
+  readonly name: string;
+  /** Unix permissions, such as 0o755. */
+  readonly mode: number;
+  readonly content: Buffer;
+}
 
 /** Packs the current content of dist/ as the `dcos etcd` subcommand for Linux x86-64. The zip is reproducible. */
 export async function packDcosCli(zipFile: string): Promise<void> {
@@ -59,7 +71,15 @@ async function pack(zipFile: string, own: () => readonly ZipEntry[]): Promise<vo
     entryOf('lib/seccomp-shim', 'dist/seccomp-shim-x86_64', 0o755),
   ];
   await mkdir(path.dirname(zipFile), { recursive: true });
-  await writeFile(zipFile, await zipOf(entries));
+  await writeFile(zipFile, zipOf(entries));
+}
+
+function zipOf(entries: readonly ZipEntry[]): Uint8Array {
+  const files: Zippable = {};
+  for (const { name, mode, content } of entries)
+    files[name] = [content, { attrs: (constants.S_IFREG | mode) << 16 }];
+
+  return zipSync(files, { os: MADE_ON_UNIX, mtime: FIXED_TIME });
 }
 
 function entryOf(name: string, source: string, mode: number): ZipEntry {

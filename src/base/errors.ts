@@ -5,7 +5,6 @@ import { hintFields, type Message, messageFields, type Part, readHint } from './
  * while `message` and `hint` are for users.
  */
 export abstract class CodedError<Code extends string> extends Error {
-  /** The error code, which is stable across releases. */
   readonly code: Code;
   /** Tells the user how to fix the problem. */
   readonly hint: string | undefined;
@@ -28,6 +27,17 @@ export abstract class CodedError<Code extends string> extends Error {
 
   get hintParts(): readonly Part[] | undefined {
     return this.#hintParts;
+  }
+}
+
+/** An expected error that no caller has to tell from others. */
+export class OperatorError extends CodedError<'failed'> {
+  /** 1 if the command did not succeed, and 2 if its input is invalid. */
+  readonly exitCode: 1 | 2;
+
+  constructor(message: Message, options: { hint: Message; exitCode: 1 | 2; cause?: unknown }) {
+    super('failed', message, options);
+    this.exitCode = options.exitCode;
   }
 }
 

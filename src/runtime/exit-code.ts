@@ -1,5 +1,5 @@
 import { RestoreError } from '../backup/restore/restore-error.ts';
-import { CodedError } from '../base/errors.ts';
+import { CodedError, OperatorError } from '../base/errors.ts';
 import { StateStoreError } from '../base/ports.ts';
 import { SchedulerError } from '../framework/scheduler-error.ts';
 import { LocalMesosError } from '../local/processes/local-error.ts';
@@ -46,6 +46,7 @@ export const EXIT = {
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
 export function exitCodeOf(error: unknown): ExitCode {
+  if (error instanceof OperatorError) return error.exitCode;
   if (error instanceof OptionsError || error instanceof EtcdAccessError) return EXIT.badOptions;
   if (error instanceof ControlPlaneError) return EXIT.badOptions;
   if (error instanceof StartError) return START_CODES[error.code];

@@ -1,9 +1,8 @@
 import { type DocumentNode, evaluate, parse, type StringNode, type ValueNode } from '@humanwhocodes/momoa';
 import { assert } from '../base/assert.ts';
 import { CodedError } from '../base/errors.ts';
-import { invisibleIn, printable } from '../base/printable-text.ts';
 
-/** Thrown for invalid JSON. To avoid leaking secrets, a message quotes at most one key or one character. */
+/** Thrown for invalid JSON. To avoid leaking secrets, a message quotes at most a key. */
 export class JsonError extends CodedError<'malformed' | 'too-deep' | 'key-twice'> {}
 
 const DEPTH_MAX = 50;
@@ -19,7 +18,7 @@ export function parseLenientJson(text: string): unknown {
     document = parse(text, { mode: 'jsonc', allowTrailingCommas: true });
   } catch (error) {
     if (error instanceof RangeError) throw tooDeep();
-    throw new JsonError('malformed', `it is not JSON: ${firstMistake(text, error)}`);
+    throw new JsonError('malformed', `it is not JSON: ${describeMistake(error)}`);
   }
   checkValue(document.body, text);
   return evaluate(document);
@@ -37,23 +36,10 @@ export function withJsonValue(text: string, key: string, value: string): string 
   return `${text.slice(0, at)}\n  ${member}${text.slice(at)}`;
 }
 
-function firstMistake(text: string, error: unknown): string {
-  if (text.trim() === '') return 'it is empty';
-  const { line, column, offset } = error as { line: number; column: number; offset: number };
-  if (offset >= text.trimEnd().length)
-    return `the text ends on line ${line} with an unclosed bracket or quotation mark`;
-  const found = String.fromCodePoint(text.codePointAt(offset) ?? 0);
-  return `line ${line} column ${column} has ${describeCharacter(found)}`;
-}
-
-/** Describes an unexpected character, and explains common mistakes. */
-function describeCharacter(found: string): string {
-  const invisible = invisibleIn(found);
-  if (invisible !== null) return `an invisible character, ${invisible}`;
-  if (/[\u2018-\u201F\u00AB\u00BB]/.test(found))
-    return `${found}, but JSON requires straight double quotes (")`;
-  if (found === '#') return '#, but comments must start with //';
-  return `an unexpected ${printable(found)}`;
+/** The parser's own message may quote a secret. */
+function describeMistake(error: unknown): string {
+  const { line, column } = error as { readonly line: number; readonly column: number };
+  return `the first mistake is at line ${line} column ${column}`;
 }
 
 /** Adds the checks that the parser lacks (nesting depth, duplicate keys, and line breaks in strings). */

@@ -208,7 +208,7 @@ describe.skipIf(lacks('openssl'))('with the DC/OS package manager', () => {
 
   test.for([
     ['[]', [], 'must contain a JSON object'],
-    ['{"service": {"api_token": hunter2}}', [], /line 1 column 27 has an unexpected h\n/],
+    ['{"service": {"api_token": hunter2}}', [], /at line 1 column 27\n/],
     ['{}', ['--wait'], 'cannot be used with'],
     [null, ['--options=/no/such/file'], '/no/such/file cannot be used'],
     [null, ['--replace'], '--replace needs --options'],

@@ -28,10 +28,10 @@ test('--check reads a file with Windows line endings', () => {
 test.for([
   ['\uFEFF{}', 'utf8', 'Save it as UTF-8 without a byte order mark'],
   ['\uFEFF{}', 'utf16le', 'Save it as UTF-8 without a byte order mark'],
-  ['{"a": "é"}', 'latin1', 'invalid UTF-8 byte'],
+  ['{"a": "é"}', 'latin1', 'is not text in UTF-8'],
   ['{"node": {},}', 'utf8', 'comments or trailing commas'],
   ['{"node": {"count": 5}, "node": {}}', 'utf8', 'the key "node" twice'],
-  ['{"api_token": hunter2}', 'utf8', /line 1 column 15 has an unexpected h$/],
+  ['{"api_token": hunter2}', 'utf8', /at line 1 column 15$/],
 ] as const)('--check rejects %j in %s', ([text, encoding, message]) => {
   expect(() => parseOptionsFile(Buffer.from(text, encoding), 'a.json')).toThrow(message);
 });

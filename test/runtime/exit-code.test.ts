@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { RestoreError } from '../../src/backup/restore/restore-error.ts';
+import { OperatorError } from '../../src/base/errors.ts';
 import { SchedulerError } from '../../src/framework/scheduler-error.ts';
 import { MesosError } from '../../src/mesos/errors.ts';
 import { EtcdBinaryError } from '../../src/protocol/etcd-versions.ts';
@@ -13,6 +14,8 @@ test.each<[number, Error]>([
   [1, new RestoreError('no-room', 'the disk is full')],
   [2, new RestoreError('bad-output', 'the target exists')],
   [2, new StartError('secret-unreadable', 'the token cannot be read')],
+  [1, new OperatorError('it did not succeed', { hint: 'Try again.', exitCode: 1 })],
+  [2, new OperatorError('the file is too large', { hint: 'Check the path.', exitCode: 2 })],
   [3, new MesosError('no-master', 'no master has answered')],
   [4, new StartError('port-in-use', 'the port is in use')],
   [5, new RecordError('newer-schema', 'the state is too new')],

@@ -1,22 +1,18 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { decodeText, TextError } from '../../src/text/decoded-text.ts';
-import { savedForms } from '../saved-forms.ts';
 
 const TEXT = '{"rack": "Süd 1",\n"zone": "中"}\n';
-
-function problemOf(bytes: Uint8Array): string {
-  try {
-    return `no problem: ${decodeText(bytes, 'the file')}`;
-  } catch (error) {
-    if (error instanceof TextError) return error.message;
-    throw error;
-  }
-}
+const ON_WINDOWS = `\uFEFF${TEXT.replaceAll('\n', '\r\n')}`;
 
 describe('a text file', () => {
-  it.each(savedForms(TEXT))('is decoded from $form', ({ bytes }) => {
-    expect(decodeText(bytes, 'the file').trimEnd()).toBe(TEXT.trimEnd());
+  it.each([
+    ['plain UTF-8', Buffer.from(TEXT)],
+    ['UTF-8 with a byte order mark and CRLF', Buffer.from(ON_WINDOWS)],
+    ['UTF-16, little-endian', Buffer.from(ON_WINDOWS, 'utf16le')],
+    ['UTF-16, big-endian', Buffer.from(ON_WINDOWS, 'utf16le').swap16()],
+  ])('is decoded from %s', (_, bytes) => {
+    expect(decodeText(bytes, 'the file')).toBe(TEXT);
   });
 
   it('has no byte order marks, even if files were concatenated', () => {
@@ -29,29 +25,15 @@ describe('a text file', () => {
     expect(decodeText(Buffer.from('a\uFFFDb'), 'the file')).toBe('a\uFFFDb');
   });
 
-  it('is rejected with the position of the first byte that is not UTF-8', () => {
-    const bytes = Buffer.concat([Buffer.from('first\r\nü\uFFFDé'), Buffer.from('K\u00f6ln', 'latin1')]);
-    expect(problemOf(bytes)).toBe('the file contains an invalid UTF-8 byte (0xF6) in line 2, column 5');
-    expect(problemOf(Buffer.from([0x61, 0xc3]))).toContain(
-      'an invalid UTF-8 byte (0xC3) in line 1, column 2',
-    );
+  it.each([
+    ['Latin-1', Buffer.from('pässword', 'latin1')],
+    ['UTF-8 that is cut off', Buffer.from([0x61, 0xc3])],
+    ['UTF-16 that is cut off', Buffer.from([0xff, 0xfe, 0x7b])],
+    ['UTF-16 without a byte order mark', Buffer.from('password', 'utf16le')],
+    ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x7b, 0, 0, 0])],
+    ['a binary key', createHash('sha256').update('a key').digest()],
+  ])('is rejected, and not quoted, if it holds %s', (_, bytes) => {
+    expect(() => decodeText(bytes, 'the file')).toThrow(TextError);
+    expect(() => decodeText(bytes, 'the file')).toThrow(/^the file is not text in UTF-8$/);
   });
-
-  it('is rejected if it is not text', () => {
-    expect(problemOf(Buffer.from('abc\nde\0f'))).toContain('a zero byte in line 2, column 3');
-    expect(problemOf(Buffer.from([0xff, 0xfe, 0, 0, 0x7b, 0, 0, 0]))).toContain('invalid UTF-16');
-    expect(problemOf(Buffer.from([0xff, 0xfe, 0x7b]))).toContain('invalid UTF-16');
-  });
-});
-
-it('nobody is told to save a binary key as text', () => {
-  const key = createHash('sha256').update('a key').digest();
-  expect(() => decodeText(key, 'key')).toThrow(
-    expect.objectContaining({ hint: expect.stringContaining('64 hex digits') }),
-  );
-
-  const latin1 = Buffer.from('{"framework-name": "über"}', 'latin1');
-  expect(() => decodeText(latin1, 'file')).toThrow(
-    expect.objectContaining({ hint: expect.stringContaining('as UTF-8') }),
-  );
 });

@@ -24,16 +24,17 @@ describe('hand-written JSON', () => {
   });
 
   it.each([
-    ['{"a": 1 # one\n}', 'line 1 column 9 has #, but comments must start with //'],
-    ['{"a": 1,, "b": 2}', 'line 1 column 9 has an unexpected ,'],
-    ['{\u00a0"a": 1}', 'line 1 column 2 has an invisible character, U+00A0'],
-    ['{"a": \u201cb\u201d}', 'line 1 column 7 has \u201c, but JSON requires straight double quotes (")'],
+    ['{"a": 1 # one\n}', 'the first mistake is at line 1 column 9'],
+    ['{"a": 1,\n, "b": 2}', 'the first mistake is at line 2 column 1'],
+    ['{"a": \u201cb\u201d}', 'the first mistake is at line 1 column 7'],
+    ['{"token": hunter2}', 'the first mistake is at line 1 column 11'],
+    ['{"token": "hunter2\\x"}', 'the first mistake is at line 1 column 19'],
     ['{"a": "b\nc"}', 'the string at line 1 column 9 contains a line break or another control character'],
     ['{"a\nb": 1}', 'the string at line 1 column 4 contains a line break or another control character'],
-    ['{"a": 1', 'the text ends on line 1 with an unclosed'],
-    ['\n', 'it is empty'],
+    ['{"a": 1', 'the first mistake is at line 1 column 8'],
+    ['\n', 'the first mistake is at line 1 column 1'],
   ])('is rejected with the position of the mistake: %j', (text, message) => {
-    expect(() => parseLenientJson(text)).toThrow(`it is not JSON: ${message}`);
+    expect(() => parseLenientJson(text)).toThrow(new RegExp(`^it is not JSON: ${message}$`));
   });
 
   it('is rejected quickly if it is nested too deeply', () => {

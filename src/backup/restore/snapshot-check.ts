@@ -20,15 +20,6 @@ export interface CheckedSnapshot {
 const HEAD_BYTES = META_PAGES * Math.max(...PAGE_SIZES);
 /** bbolt grows its file by 16 MiB and a page at a time, so a member's db file is larger than the database in it. */
 const SPARE_BYTES_MAX = 17 * 2 ** 20;
-/** Files that people mistake for a snapshot, with an offset and the bytes that they have there, in hexadecimal. */
-const OTHER_FORMATS: readonly (readonly [problem: string, offset: number, magic: string])[] = [
-  ['is compressed with xz; decompress it first', 0, 'fd377a585a'],
-  ['is compressed with bzip2; decompress it first', 0, '425a68'],
-  ['is compressed twice; decompress it first', 0, '1f8b'],
-  ['is compressed with zlib; decompress it first, for example with pigz -dz', 0, '789c'],
-  ['is encrypted with age; decrypt it first', 0, Buffer.from('age-encryption.org/').toString('hex')],
-  ['is a tar file; extract the snapshot first', 257, '7573746172'],
-];
 
 /** Whether a file of this size consists of whole pages, as a member's db file does. A snapshot ends with a hash. */
 export const lacksHash = (sizeBytes: number): boolean => sizeBytes % Math.min(...PAGE_SIZES) === 0;
@@ -115,8 +106,9 @@ async function databaseBytesOf(head: Buffer): Promise<number> {
     return (await openBolt({ sizeBytes: Number.MAX_SAFE_INTEGER, readAt })).sizeBytes;
   } catch (error) {
     if (!(error instanceof BoltError)) throw error;
-    const found = OTHER_FORMATS.find(([, offset, magic]) => head.toString('hex', offset).startsWith(magic));
-    throw unsuitable(found?.[0] ?? 'is not an etcd snapshot');
+    throw unsuitable(
+      'is not an etcd snapshot, neither plain nor in gzip, zstd or zip; unpack or decrypt it first',
+    );
   }
 }
 

@@ -6,7 +6,7 @@ import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
 import { isFileOption, isKeyOption, isProgramOption } from '../../protocol/options/option-groups.ts';
 import { fileChunks, fingerprint } from '../../runtime/machine/file-hash.ts';
-import { readSmallFile, TextFileError } from '../../runtime/machine/text-file.ts';
+import { notAFile, readSmallFile } from '../../runtime/machine/text-file.ts';
 import { unlessAbsent } from '../../runtime/machine/unless-absent.ts';
 import { decodeText } from '../../text/decoded-text.ts';
 import { SetupError } from '../setup/setup.ts';
@@ -84,8 +84,7 @@ export function createCopy(name: string, option: string, content: Uint8Array): C
 }
 
 async function hashLargeFile(file: string): Promise<string> {
-  if (!(await stat(file)).isFile())
-    throw new TextFileError('not-a-file', `${file} is not a regular file`, { hint: 'Use a file.' });
+  if (!(await stat(file)).isFile()) throw notAFile(file);
   return (await fingerprint(fileChunks(file))).sha256;
 }
 

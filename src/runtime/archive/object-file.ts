@@ -6,7 +6,6 @@ import {
   type ReadOptions,
   throwIfAborted,
 } from '../../backup/store/store-port.ts';
-import { writeAll } from '../machine/write-all.ts';
 
 /** Reads and writes the files that store an archive's objects. File system errors are passed on unchanged. */
 
@@ -100,7 +99,7 @@ async function writeParts(file: FileHandle, parts: readonly Uint8Array[]): Promi
   for (const part of parts) {
     const written = Math.min(left, part.byteLength);
     left -= written;
-    if (written < part.byteLength) await writeAll(file, part.subarray(written));
+    if (written < part.byteLength) await file.writeFile(part.subarray(written));
   }
 }
 
@@ -128,7 +127,8 @@ export class GrowingFile {
   async append(bytes: Uint8Array): Promise<void> {
     if (this.#state !== 'open') throw new Error(`the file is ${this.#state}`);
     try {
-      await writeAll(this.#file, bytes);
+      // `writeFile` would write, and so sync, every 512 KiB.
+      await writeParts(this.#file, [bytes]);
       await this.#assertSameFile();
     } catch (error) {
       this.#state = 'broken';

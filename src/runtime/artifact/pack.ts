@@ -4,7 +4,6 @@ import { pipeline } from 'node:stream';
 import { createGzip } from 'node:zlib';
 import { TARBALL_LAYOUT } from '../../protocol/tarball-layout.ts';
 import { type Fingerprint, fingerprint } from '../machine/file-hash.ts';
-import { writeAll } from '../machine/write-all.ts';
 import type { ArtifactContents } from './artifact-contents.ts';
 import { type ArtifactManifest, textOf } from './manifest.ts';
 import { type TarFile, tarStream } from './tar-stream.ts';
@@ -113,7 +112,7 @@ async function* whileWriting(chunks: Chunks, file: FileHandle, signal: AbortSign
   let writing = Promise.resolve();
   const startWriting = async (): Promise<void> => {
     await writing;
-    writing = writeAll(file, batch.subarray(0, filled));
+    writing = file.writeFile(batch.subarray(0, filled));
     // If this write fails, the next `await writing` throws the error.
     writing.catch(() => undefined);
     [batch, spare, filled] = [spare, batch, 0];

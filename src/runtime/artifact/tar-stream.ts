@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import { Header } from 'tar/header';
 import { assert } from '../../base/assert.ts';
 
 export interface TarFile {
@@ -10,7 +11,6 @@ export interface TarFile {
 }
 
 const BLOCK_BYTES = 512;
-const NAME_BYTES_MAX = 100;
 
 /** Streams a POSIX ustar archive of the files and their directories. It has no timestamps or owners. */
 export async function* tarStream(files: Iterable<TarFile>): AsyncGenerator<Uint8Array> {
@@ -31,35 +31,19 @@ export async function* tarStream(files: Iterable<TarFile>): AsyncGenerator<Uint8
   yield Buffer.alloc(2 * BLOCK_BYTES);
 }
 
-/** The offsets of the header's fields. */
-const AT = {
-  mode: 100,
-  uid: 108,
-  gid: 116,
-  size: 124,
-  mtime: 136,
-  checksum: 148,
-  type: 156,
-  magic: 257,
-  version: 263,
-};
-
 function headerOf({ path, isExecutable, sizeBytes }: Omit<TarFile, 'read'>): Buffer {
-  assert(Buffer.byteLength(path) <= NAME_BYTES_MAX, `the path ${path} is too long for a tar header`);
-  const header = Buffer.alloc(BLOCK_BYTES);
-  const octal = (value: number, digits: number): string => `${value.toString(8).padStart(digits, '0')}\0`;
-  header.write(path);
-  header.write(octal(isExecutable ? 0o755 : 0o644, 7), AT.mode);
-  header.write(octal(0, 7), AT.uid);
-  header.write(octal(0, 7), AT.gid);
-  header.write(octal(sizeBytes, 11), AT.size);
-  header.write(octal(0, 11), AT.mtime);
-  header.write(path.endsWith('/') ? '5' : '0', AT.type);
-  header.write('ustar', AT.magic);
-  header.write('00', AT.version);
-  // The checksum is calculated with its own field set to spaces.
-  header.fill(' ', AT.checksum, AT.type);
-  const checksum = header.reduce((sum, byte) => sum + byte, 0);
-  header.write(octal(checksum, 6), AT.checksum);
-  return header;
+  const header = new Header({
+    path,
+    type: path.endsWith('/') ? 'Directory' : 'File',
+    mode: isExecutable ? 0o755 : 0o644,
+    size: sizeBytes,
+    uid: 0,
+    gid: 0,
+    mtime: new Date(0),
+  });
+
+  const block = Buffer.alloc(BLOCK_BYTES);
+  const needsExtension = header.encode(block);
+  assert(!needsExtension, `the path ${path} does not fit into a tar header`);
+  return block;
 }

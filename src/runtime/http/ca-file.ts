@@ -1,22 +1,16 @@
 import { X509Certificate } from 'node:crypto';
 import { describeError, hintOf } from '../../base/errors.ts';
-import { decodeText } from '../../text/decoded-text.ts';
-import { readSmallFile } from '../machine/text-file.ts';
+import { readTextFile } from '../machine/text-file.ts';
 import { StartError } from '../start-error.ts';
 
-/** The first byte of a DER certificate. No PEM file starts with this byte. */
-const DER = 0x30;
-
 /**
- * Reads a PEM bundle or a single DER certificate and returns PEM. Rejects with a {@link StartError} (`ca-unusable`) if
- * the file contains no certificate or an invalid certificate.
+ * Reads a PEM bundle. Rejects with a {@link StartError} (`ca-unusable`) if the file contains no certificate or an
+ * invalid certificate.
  * @param option the command-line option to mention in error messages
  */
 export async function readCaFile(option: string, file: string): Promise<string> {
   try {
-    const bytes = await readSmallFile(file);
-    if (bytes[0] === DER) return new X509Certificate(bytes).toString();
-    const pem = decodeText(bytes, file);
+    const pem = await readTextFile(file);
     const certificates = pem.match(/-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g) ?? [];
     if (certificates.length === 0) throw new Error('it contains no PEM certificate');
     for (const certificate of certificates) new X509Certificate(certificate);

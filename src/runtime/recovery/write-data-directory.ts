@@ -12,7 +12,6 @@ import { segmentName } from '../../backup/wal/format.ts';
 import { syncDirectory, writeSynced } from '../../member/durable-file.ts';
 import { editLocalFile } from '../machine/local-file.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
-import { writeAll } from '../machine/write-all.ts';
 import { type DiskPaths, databaseOf, snapDirectoryOf, walDirectoryOf } from './member-disk.ts';
 
 /**
@@ -71,7 +70,7 @@ async function writeSegment(name: string, records: AsyncIterable<Buffer>, sizeBy
   const file = await open(name, 'wx', 0o600);
   try {
     await file.truncate(sizeBytes);
-    for await (const record of records) await writeAll(file, record);
+    for await (const record of records) await file.writeFile(record);
     await file.sync();
   } finally {
     await file.close();

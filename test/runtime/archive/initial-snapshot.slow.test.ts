@@ -123,7 +123,7 @@ test.for([
   ['zip - snapshots/a.db file | cat >out', 'holds more than one file: "snapshots/a.db", "file"'],
   ['zip -P secret - snapshots/a.db >out', 'is encrypted'],
   ['zip - snapshots >out', 'holds no file'],
-  ['tar -czf out snapshots', 'is a tar file'],
+  ['tar -czf out snapshots', 'unpack or decrypt it first'],
 ] as const)('the result of `%s`: %s', async ([command, expected], context) => {
   skipWithout(context, 'zip');
   const cwd = dirname(await fileWith(SNAPSHOT));
@@ -135,11 +135,11 @@ test.for([
 
 test.for<[string, Buffer | string]>([
   ['is empty', ''],
-  ['is compressed with zlib', deflateSync(SNAPSHOT)],
-  ['is encrypted with age', 'age-encryption.org/v1\n-> X25519'],
+  ['unpack or decrypt it first', deflateSync(SNAPSHOT)],
+  ['unpack or decrypt it first', 'age-encryption.org/v1\n-> X25519'],
   ['is not an etcd snapshot', '<html>Please log in</html>'],
   ['the zstd file is damaged or truncated', zstdCompressSync(DB_FILE).subarray(0, -4)],
-  ['is compressed twice', gzipSync(gzipSync(SNAPSHOT))],
+  ['unpack or decrypt it first', gzipSync(gzipSync(SNAPSHOT))],
   ['is truncated: it has 8192 of', SNAPSHOT.subarray(0, 8192)],
   [`is truncated: it has ${SNAPSHOT.length - 1} of`, SNAPSHOT.subarray(0, -1)],
   ['valid checksum', Buffer.from(SNAPSHOT).fill(7, 9000, 9010)],

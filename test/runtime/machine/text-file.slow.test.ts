@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { readTextFile } from '../../../src/runtime/machine/text-file.ts';
 
 let directory = '';
@@ -11,43 +11,60 @@ beforeAll(() => {
   directory = mkdtempSync(path.join(tmpdir(), 'text-file-'));
 });
 afterAll(() => rmSync(directory, { recursive: true }));
+afterEach(() => vi.useRealTimers());
 const at = (name: string): string => path.join(directory, name);
 
+function createPipe(name: string): string {
+  execFileSync('mkfifo', [at(name)]);
+  return at(name);
+}
+
 describe('a file passed as an option', () => {
-  it('can be a pipe with a slow writer', async () => {
-    execFileSync('mkfifo', [at('pipe')]);
-    const reading = readTextFile(at('pipe'));
+  it('can be a pipe whose writer comes later', async () => {
+    const reading = readTextFile(createPipe('pipe'));
     const written = once(spawn('sh', ['-c', `printf 'what \\r\\n' > "$0"`, at('pipe')]), 'close');
     expect(await reading).toBe('what \n');
     expect(await written).toEqual([0, null]);
   });
 
-  it('stops being read on abort if it is a pipe with no data', async () => {
-    execFileSync('mkfifo', [at('silent')]);
+  it('blocks no thread while it is a pipe without a writer, and stops being read on abort', async () => {
     const stop = new AbortController();
-    const reading = readTextFile(at('silent'), stop.signal);
-    stop.abort(new Error('stopped'));
-    await expect(reading).rejects.toThrow('stopped');
+    // Node.js has four threads for files.
+    const readings = ['a', 'b', 'c', 'd', 'e'].map((name) => readTextFile(createPipe(name), stop.signal));
+    writeFileSync(at('token'), 'secret');
+    expect(await readTextFile(at('token'))).toBe('secret');
+
+    stop.abort();
+    await Promise.all(readings.map((reading) => expect(reading).rejects.toThrow('aborted')));
   });
 
   it('is rejected after a while if it is a pipe without a writer', async () => {
-    execFileSync('mkfifo', [at('forgotten')]);
-    await expect(readTextFile(at('forgotten'))).rejects.toThrow('is a pipe that has no writer');
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    const reading = readTextFile(createPipe('forgotten'));
+    await vi.waitUntil(() => vi.getTimerCount() > 0, { timeout: 20_000, interval: 10 });
+
+    vi.runAllTimers();
+    await expect(reading).rejects.toThrow('is a pipe that was not written and closed within 30 s');
+  });
+
+  it('is rejected if it is a pipe that never ends', async () => {
+    const reading = readTextFile(createPipe('endless'));
+    const ended = once(spawn('sh', ['-c', 'exec yes > "$0"', at('endless')]), 'close');
+    await expect(reading).rejects.toThrow('endless is larger than 1 MiB');
+    await ended;
   });
 
   it('is rejected if it is a directory, a device, missing or too large', async () => {
     writeFileSync(at('large'), '');
     truncateSync(at('large'), 50 * 1024 ** 3);
     await expect(readTextFile(at('large'))).rejects.toThrow('large is larger than 1 MiB');
-    await expect(readTextFile(directory)).rejects.toThrow('is a directory, not a file');
-    await expect(readTextFile('/dev/zero')).rejects.toThrow('/dev/zero is a device, not a file');
+    await expect(readTextFile(directory)).rejects.toThrow(`${directory} is not a regular file`);
+    await expect(readTextFile('/dev/zero')).rejects.toThrow('/dev/zero is not a regular file');
     await expect(readTextFile(at('nowhere'))).rejects.toThrow('ENOENT');
   });
 
   it('is named in the error if it is not text', async () => {
     writeFileSync(at('old'), Buffer.from('Zürich', 'latin1'));
-    await expect(readTextFile(at('old'))).rejects.toThrow(
-      `${at('old')} contains an invalid UTF-8 byte (0xFC) in line 1, column 2`,
-    );
+    await expect(readTextFile(at('old'))).rejects.toThrow(`${at('old')} is not text in UTF-8`);
   });
 });

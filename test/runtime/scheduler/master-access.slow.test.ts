@@ -113,12 +113,14 @@ describe.skipIf(lacks('openssl'))('an https master', () => {
     cleanups.push(master.close);
   }
 
-  it('can be verified with a CA file in DER format', async () => {
+  it('refuses a CA file in DER format, and says how to convert it', async () => {
     const pem = await readFile(certificates.caFile, 'utf8');
     const masterCaFile = path.join(directory, 'ca.der');
     await writeFile(masterCaFile, new X509Certificate(pem).raw);
-    const { ca } = await openMasterAccess({ ...NOTHING, masterCaFile }, undefined);
-    expect(new X509Certificate(ca ?? '').fingerprint256).toBe(new X509Certificate(pem).fingerprint256);
+    await expect(openMasterAccess({ ...NOTHING, masterCaFile }, undefined)).rejects.toMatchObject({
+      code: 'ca-unusable',
+      hint: expect.stringContaining('openssl x509'),
+    });
   });
 
   /** Connects to the master the same way the scheduler does. */
