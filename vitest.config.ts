@@ -32,6 +32,7 @@ export default defineConfig({
         hookTimeout: suite.timeoutMin * 60_000,
         setupFiles: [
           'test/seeded-properties.ts',
+          ...(suite.name === 'format-1' ? ['test/backup/first-format/setup.ts'] : []),
           ...(suite.name === 'unit' ? ['test/no-processes.ts'] : []),
           ...(suite.tools?.includes('etcd') === true ? ['test/scenario-etcd.ts'] : []),
         ],

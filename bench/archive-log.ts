@@ -26,15 +26,10 @@ export const archiveLog: Benchmark = async (repeats, note) => {
   s3.front.latencyMs = 0;
   const results: BenchResult[] = [];
   try {
-    for (const format of [1, 2] as const) {
-      // The first pass over the recording, at the rate of a cluster of 200 nodes.
-      const content = { ...contentOf(recordedPuts().length, 50), format };
-      const name = `size-${format}`;
-      results.push(
-        ...(await sizesOf(`format ${format}, directory`, { directory: join(directory, name) }, content)),
-      );
-      results.push(...(await sizesOf(`format ${format}, S3`, placeIn(s3, name), content)).slice(1));
-    }
+    // The first pass over the recording, at the rate of a cluster of 200 nodes.
+    const content = contentOf(recordedPuts().length, 50);
+    results.push(...(await sizesOf('directory', { directory: join(directory, 'size') }, content)));
+    results.push(...(await sizesOf('S3', placeIn(s3, 'size'), content)).slice(1));
     for (const count of COUNTS) {
       note(`archiving ${count} writes`);
       await rm(join(directory, 'archive'), { recursive: true, force: true });

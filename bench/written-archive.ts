@@ -1,5 +1,4 @@
 import { ARCHIVER_LIMITS } from '../src/backup/archiver/archiver-limits.ts';
-import type { ArchiveFormat } from '../src/backup/format/documents.ts';
 import type { RevisionEvents } from '../src/backup/format/events.ts';
 import { beginEpoch, createArchive } from '../src/backup/log/archive.ts';
 import { putFull, revisionOf } from '../src/backup/log/full.ts';
@@ -11,7 +10,6 @@ import { clock } from '../test/wait.ts';
 import { benchBinary } from './bench-etcd.ts';
 
 export interface ArchiveContent {
-  readonly format?: ArchiveFormat;
   readonly full: AsyncIterable<Uint8Array>;
   /** Returns the writes that follow the full backup, and how many they are. */
   readonly writes: (after: bigint) => Iterable<RevisionEvents>;
@@ -24,11 +22,11 @@ export interface ArchiveContent {
  * otherwise one segment per second.
  */
 export async function writeArchive(store: ArchiveStore, content: ArchiveContent): Promise<void> {
-  const { format = store.capabilities.usesPacks ? 3 : 2, full, writes, count, perSecond } = content;
+  const { full, writes, count, perSecond } = content;
   let atMs = clock.wallMs() - (1000 * count) / perSecond - 1000;
   const then = { ...clock, wallMs: () => Math.floor(atMs), monotonicMs: () => atMs };
   const quick = { ...store, growing: store.growing && withOneSync(store) };
-  const archive = await createArchive(quick, { archiveId: 'a1', owner: 'etcd', atMs: 1, format }, never);
+  const archive = await createArchive(quick, { archiveId: 'a1', owner: 'etcd', atMs: 1 }, never);
   const epoch = await beginEpoch(archive, { epoch: 1, clusterId: 'abc', parent: null, atMs: 2 }, never);
   const author = { archive, epoch, generation: 1, writer: 'bench', clock: then };
   const etcdVersion = benchBinary().version.text;
@@ -46,7 +44,7 @@ export async function writeArchive(store: ArchiveStore, content: ArchiveContent)
     revisions = [];
   }
   await writer.close();
-  if (format === 3) await packAll(author);
+  if (store.capabilities.usesPacks) await packAll(author);
 }
 
 /** Stores a growing object only when it is closed, because a sync for each of a million writes would take too long. */

@@ -119,7 +119,9 @@ export const SUITES: readonly Suite[] = [
 
   modules('slow', 'integration', { tools: [...USUAL_TOOLS, 'prometheus'] }),
   modules('format-1', 'integration', {
-    repeats: { include: ['backup/{log,restore}/*', 'backup/**/{altered,archivers}-*-fuzz*'] },
+    repeats: {
+      include: ['backup/{log,restore}/*', 'backup/**/{altered,archivers}-*-fuzz*', 'backup/copy/copier*'],
+    },
     env: { ETCD_MESOS_TEST_ARCHIVE_FORMAT: '1' },
   }),
   modules('sim', 'integration', { timeoutMin: 10 }),

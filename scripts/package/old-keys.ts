@@ -62,6 +62,7 @@ export const RETIRED_PROPERTIES: Properties = {
   ...withoutEffect('service.virtual_network_plugin_labels', 'string'),
   ...withoutEffect('service.deploy_strategy', 'string'),
   ...onlyOldDefault('etcd.tls_enabled', 'boolean', false, 'Use service.tls instead.'),
+  ...withoutEffect('archive.format', 'integer'),
   ...withoutEffect('etcd.use_auto_tls', 'boolean'),
   ...withoutEffect('etcd.initial_cluster_token', 'string'),
   'etcd.mem': {

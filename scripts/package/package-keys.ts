@@ -164,7 +164,6 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
   archiveKeepFulls: { key: 'archive.keep_fulls' },
   archiveKeepMs: { key: 'archive.keep_seconds' },
   archiveKeepThinned: { key: 'archive.keep_thinned' },
-  archiveFormat: { key: 'archive.format' },
   rehearseInto: { key: 'archive.rehearse_into' },
   takeOverEpoch: { key: 'archive.take_over_epoch' },
   restoreWithNewCa: { key: 'archive.restore_with_new_ca' },

@@ -1,7 +1,6 @@
 import type { ArchiverOptions } from '../backup/archiver/archiver.ts';
 import type { ArchiverLimits } from '../backup/archiver/archiver-limits.ts';
 import type { SpoolStorage } from '../backup/archiver/spool.ts';
-import type { ArchiveFormat } from '../backup/format/documents.ts';
 import type { Archive } from '../backup/log/archive.ts';
 import type { WorkDirectory } from '../backup/restore/work-directory.ts';
 import type { ArchiveStore } from '../backup/store/store-port.ts';
@@ -55,8 +54,6 @@ export interface ArchiveAccess extends PlaceAccess {
   readonly rehearsed?: ArchiveAccess;
   /** The archive ID from `--archive-given-up`, or `null`. That archive is permanently lost and may be replaced. */
   readonly givenUp: string | null;
-  /** The format from `--archive-format`. See `format-choice.ts`. */
-  readonly format?: ArchiveFormat | undefined;
   /** Set if routine work yields to clients. */
   readonly isPaced?: true;
   /** Takes what the store cannot keep up with, and the snapshot that a backlog is read from. */

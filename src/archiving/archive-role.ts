@@ -5,13 +5,10 @@ import { reportIfUnresponsive } from '../backup/archiver/store-retry.ts';
 import { ArchiveError, isMissing } from '../backup/errors.ts';
 import type { Archive } from '../backup/log/archive.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../backup/store/store-port.ts';
-import { estimateSaving } from '../backup/upkeep/format-saving.ts';
 import { backoffMs } from '../base/backoff.ts';
-import { DAY_MS } from '../base/duration.ts';
-import { describeError } from '../base/errors.ts';
 import { readHint, sentences } from '../base/message.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
-import type { ClusterFacts, OpenedArchive } from './host.ts';
+import type { ClusterFacts } from './host.ts';
 import { keepSpoolSettled } from './kept-spool.ts';
 import {
   endOf,
@@ -27,7 +24,7 @@ import { openKnown } from './store-opening.ts';
 
 /** What outlasts a turn, but not an epoch. A turn that ends late still writes to its own epoch's. */
 interface EpochFacts {
-  opened: Pick<PublishedArchive, 'id' | 'format' | 'saving'>;
+  opened: Pick<PublishedArchive, 'id' | 'format'>;
   /** The status of the last archiver that has stopped. */
   last: { readonly numbers: ArchiverStatus; readonly atMs: number } | null;
 }
@@ -36,7 +33,6 @@ const STARTING: Halt = { state: 'starting', problem: null };
 const STEADY_MS = 5 * 60_000;
 const FLUSH_CHECK_MS = 20;
 const FLUSH_STALL_MS = 15_000;
-const ESTIMATE_AGAIN_MS = 10_000;
 const LOOK_FIRST_MS = 500;
 const LOOK_MS_MAX = 10_000;
 
@@ -80,7 +76,6 @@ export class ArchiveRole implements Role {
     [keeper.halted, this.#refusal] = [null, null];
     const text = `${keeper.shared.name} generation ${opened.generation} is archiving to ${access.location}`;
     report(text, `archive ${archive.id} belongs to this cluster`);
-    if (archive.format === 1) void this.#keepSavingKnown(opened, facts, ended.signal);
     const spool = { ...keeper.shared, archive, epoch: opened.epoch.document.epoch };
     void keepSpoolSettled(spool, archiver, (why) => (this.#keptSpool = why), ended.signal);
     try {
@@ -233,24 +228,6 @@ export class ArchiveRole implements Role {
       return await access.open(signal);
     } finally {
       opened.abort();
-    }
-  }
-
-  /** Estimates what a newer format would save. The older the archiver, the rarer the estimates. */
-  async #keepSavingKnown(
-    { archive, epoch }: OpenedArchive,
-    facts: EpochFacts,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { clock, log } = this.#keeper.shared;
-    for (let tries = 1; !signal.aborted; tries += 1) {
-      try {
-        const saving = await estimateSaving(archive, epoch, signal);
-        if (saving !== null) facts.opened = { ...facts.opened, format: archive.format, saving };
-      } catch (error) {
-        log.debug('cannot estimate what the newest format would save', { error: describeError(error) });
-      }
-      await clock.sleep(backoffMs(tries, ESTIMATE_AGAIN_MS, DAY_MS), signal);
     }
   }
 }

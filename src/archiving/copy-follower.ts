@@ -113,7 +113,7 @@ export class CopyFollower {
 
   async #open(from: Archive, signal: AbortSignal): Promise<Archive> {
     const { shared, place, watch } = this.#keeper;
-    const target = await targetIn(shared, place, signal);
+    const target = await targetIn(place, signal);
 
     const { lastFull } = this.progress();
     if (lastFull !== null) {

@@ -1,14 +1,5 @@
 import { isDamage } from '../backup/errors.ts';
-import { FORMAT_VERSION } from '../backup/format/documents.ts';
-import { PACK_SEGMENTS } from '../backup/format/object-keys.ts';
-import {
-  type Archive,
-  type Epoch,
-  renewIdentity,
-  scanEpochs,
-  upgradeArchive,
-} from '../backup/log/archive.ts';
-import { findBounds } from '../backup/log/log-search.ts';
+import { type Archive, renewIdentity, scanEpochs, upgradeArchive } from '../backup/log/archive.ts';
 import { paced } from '../backup/upkeep/pace.ts';
 import { Packer } from '../backup/upkeep/packer.ts';
 import { storeRule } from '../backup/upkeep/stored-rule.ts';
@@ -18,20 +9,19 @@ import { HOUR_MS } from '../base/duration.ts';
 import { describeError } from '../base/errors.ts';
 import { isInUse, type PublishedRetention, type PublishedStorage } from '../protocol/api/archive-view.ts';
 import { formatThinning, NO_THINNING } from '../protocol/options/thinning.ts';
-import { formatsFor } from './format-choice.ts';
 import type { KeptPlace } from './shared.ts';
 
 const RETRY_FIRST_MS = 10_000;
 /** The log is listed at most once for this many segments. */
 const SEGMENTS_MIN = 25;
 
-/** Upgrades a place when it may, packs its log, and renews the documents that all its backups depend on. */
+/** Upgrades a place, packs its log, and renews the documents that all its backups depend on. */
 export class FormatKeeper {
   readonly #kept: KeptPlace;
   #archive: Archive | null = null;
   /** One for each epoch that may have work left, the newest first. */
   #packers: readonly Packer[] = [];
-  #found: Pick<PublishedStorage, 'unpacked' | 'packedUpTo' | 'problem'> = {};
+  #found: Pick<PublishedStorage, 'packedUpTo' | 'problem'> = {};
   /** The newest full backup when the place was last opened. */
   #openedAfter: string | undefined;
   /** The epoch at that time. An open place takes any later one for another cluster's. */
@@ -52,9 +42,7 @@ export class FormatKeeper {
     const { shared } = this.#kept;
     const [view, nowMs] = [this.#kept.progress(), shared.clock.monotonicMs()];
     if (!isInUse(view) || view.lastFull === null || nowMs < this.#notBeforeMs || shared.ended.aborted) return;
-    const [archive, due] = [this.#archive, this.#due];
-    if (archive !== null && formatsFor(shared, archive).allowed > archive.format)
-      this.#openedAfter = undefined;
+    const due = this.#due;
     const hasGrown = due !== null && nowMs >= due.atMs && BigInt(view.archivedRevision) >= due.revision;
     if (hasGrown || view.lastFull.name !== this.#openedAfter) void this.#work(view.lastFull.name);
   }
@@ -64,18 +52,15 @@ export class FormatKeeper {
     return this.#retention;
   }
 
-  /** Returns nothing for a directory in which all is as it was asked for. */
+  /** Returns nothing for a directory that can fence. */
   published(): { readonly storage?: PublishedStorage } {
     const archive = this.#archive;
     if (archive === null) return {};
-    const { asked } = formatsFor(this.#kept.shared, archive);
     const { usesPacks, isConditional } = archive.store.capabilities;
-    if (!usesPacks && isConditional && asked <= archive.format) return {};
-    const heldFormat = asked > archive.format ? asked : undefined;
+    if (!usesPacks && isConditional) return {};
     return {
       storage: {
         format: archive.format,
-        heldFormat,
         canFence: isConditional,
         ...this.#found,
       },
@@ -109,16 +94,14 @@ export class FormatKeeper {
     const found = await place.open(signal);
     [this.#archive, this.#packers, this.#found] = [found, [], {}];
     if (found === null) return;
-    const archive = await upgradeArchive(found, formatsFor(shared, found).allowed, signal);
+    const archive = await upgradeArchive(found, signal);
     this.#archive = archive;
     if (archive !== found) this.#kept.reopen();
     await renewIdentity(archive, signal);
     await this.#storeRule(archive, signal);
     if (!archive.store.capabilities.usesPacks) return;
     const epochs = (await scanEpochs(archive, signal)).sound.toReversed();
-    if (archive.format === FORMAT_VERSION)
-      this.#packers = epochs.map((epoch) => new Packer(paced(archive, shared.pace?.rest), epoch));
-    else this.#found = { unpacked: await unpackedIn(archive, epochs, signal) };
+    this.#packers = epochs.map((epoch) => new Packer(paced(archive, shared.pace?.rest), epoch));
   }
 
   async #storeRule(archive: Archive, signal: AbortSignal): Promise<void> {
@@ -152,19 +135,4 @@ export class FormatKeeper {
     this.#due = { revision: before.revision + BigInt(lacking), atMs: before.atMs + lacking * segmentMs };
     this.#found = { packedUpTo: newest.packedUpTo };
   }
-}
-
-async function unpackedIn(
-  archive: Archive,
-  epochs: readonly Epoch[],
-  signal: AbortSignal,
-): Promise<PublishedStorage['unpacked']> {
-  let [segments, objects] = [0, 0];
-  for (const epoch of epochs) {
-    const bounds = await findBounds(archive, epoch, signal);
-    const count = bounds === null ? 0 : bounds.last - bounds.first + 1;
-    segments += count;
-    objects += Math.floor(count / PACK_SEGMENTS) + (count % PACK_SEGMENTS);
-  }
-  return { segments, objects };
 }

@@ -56,8 +56,6 @@ export interface ClusterFacts {
   readonly sign: 'living' | 'ended' | null;
   /** Whether a recovery may need the storage and the processor. */
   readonly isInOutage?: boolean;
-  /** The newest format that each supervisor can read, or `null` for one that has not answered. */
-  readonly readableFormats?: readonly (number | null)[];
   /** The update in progress. */
   readonly rolloutId?: string | undefined;
   /** When these change, the archive gets a report that must be copied. */

@@ -4,7 +4,6 @@ import { type Archive, loadEpoch, openArchive } from '../backup/log/archive.ts';
 import { findLogEnd } from '../backup/log/log-end.ts';
 import type { ArchiveStore } from '../backup/store/store-port.ts';
 import { option, readHint, sentences } from '../base/message.ts';
-import { type FormatOptions, formatForNew } from './format-choice.ts';
 import type { Place } from './places.ts';
 
 /* The steps of opening a place that both hosts take. */
@@ -48,14 +47,12 @@ function movedError(location: string, known: KnownArchive): ArchiveError {
 }
 
 export async function targetIn(
-  options: FormatOptions,
   place: Place,
   signal: AbortSignal,
 ): Promise<Parameters<typeof openCopyAlone>[1]> {
   return {
     store: await place.access.open(signal),
     keyHint: sentences`Set ${option('--archive-copy-key-file')} to the key of the second backup location, or choose an empty location.`,
-    forNew: (store, within) => formatForNew(options, store, within),
   };
 }
 

@@ -1,5 +1,5 @@
 import { DAY_MS, formatAge } from '../base/duration.ts';
-import { command, type Message, option, sentences } from '../base/message.ts';
+import { command, type Message, sentences } from '../base/message.ts';
 import { formatBytes } from '../base/quantities.ts';
 import {
   gapsAfterFirstBackup,
@@ -98,7 +98,6 @@ export function archiveDetails(archive: PublishedArchive, atMs: number): readonl
     statusLine('last hash', lastHashOf(archive, atMs)),
     verdictLine('last test restore', lastTestOf(archive, atMs), archive.lastVerification, atMs),
     ...listingLines('last listing', archive, atMs),
-    statusLine('format', savingOf(archive)),
     ...storageLines('storage', archive.storage),
     ...retentionLines('retention', archive.retention, '--archive-keep'),
     ...gapsAfterFirstBackup(archive).map((gap) => {
@@ -125,13 +124,6 @@ function lastFullOf({ lastFull, state, fullWanted }: PublishedArchive, atMs: num
   const { name, revision, startedAtMs, sizeBytes, verifiedAtMs } = lastFull;
   const verified = verifiedAtMs === null ? '' : ', verified';
   return `${name}, revision ${revision}, ${formatBytes(sizeBytes)}, ${ageOf(atMs, startedAtMs)}${verified}`;
-}
-
-function savingOf({ format, saving }: PublishedArchive): Message {
-  if (saving === undefined) return '';
-  const percent = (share: number): string => `${Math.max(0, Math.floor(100 - 100 * share))}%`;
-  const log = saving.logShare === null ? '' : ` and ${percent(saving.logShare)} of the log`;
-  return sentences`${String(format)}; ${option('--archive-format', '2')} would save about ${percent(saving.fullShare)} of a full backup${log}`;
 }
 
 function lastHashOf({ lastProof }: PublishedArchive, atMs: number): string {

@@ -19,7 +19,6 @@ export const PACKAGE_KEYS: Readonly<Record<string, string>> = {
   '--archive-copy-s3-endpoint': 'archive.copy_s3_endpoint',
   '--archive-copy-s3-path-style': 'archive.copy_s3_path_style',
   '--archive-copy-s3-region': 'archive.copy_s3_region',
-  '--archive-format': 'archive.format',
   '--archive-full-after': 'archive.full_after_bytes',
   '--archive-full-schedule': 'archive.full_schedule',
   '--archive-given-up': 'archive.given_up',

@@ -1,5 +1,4 @@
 import type { PlaceAccess } from '../archiving/archive-access.ts';
-import { preferredFormat } from '../archiving/format-choice.ts';
 import { archiveIn, openPlace, type Place } from '../archiving/places.ts';
 import { openKnown } from '../archiving/store-opening.ts';
 import { isCopied } from '../backup/copy/copied-log.ts';
@@ -51,14 +50,14 @@ export async function openKnownArchive(
 
 /** Rejects with an `ArchiveError` if another follower was faster. */
 export async function createFollowedArchive(
-  { access, clock, ids }: FollowerOptions,
+  { clock, ids }: FollowerOptions,
   store: ArchiveStore,
   signal: AbortSignal,
 ): Promise<Archive> {
   const archiveId = ids.uuid();
   const identity = { archiveId, owner: FOLLOWER_PREFIX + archiveId, atMs: clock.wallMs() };
 
-  return await createArchive(store, { ...identity, format: preferredFormat(access, store) }, signal);
+  return await createArchive(store, identity, signal);
 }
 
 export async function findNewestEpoch(archive: Archive, signal: AbortSignal): Promise<NewestEpoch | null> {

@@ -34,7 +34,7 @@ export function createFollowerHost(
       return withCheckedFulls(context, { archive: ownEpochsOf(found, number), epoch, generation });
     },
     openCopy: async (place, signal) => {
-      const target = await targetIn({ access, passes, clock }, place, signal);
+      const target = await targetIn(place, signal);
       const copy = ownEpochsOf(await openCopyAlone({ ...archive, generation }, target, signal), number);
 
       return withCheckedFulls(context, {

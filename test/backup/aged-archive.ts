@@ -90,7 +90,7 @@ export async function agedArchive({
 
 function addOldLog(bucket: CountingBucket, place: Place, count: number, isPacked: boolean): void {
   const author = { ...place, generation: 1, writer: 'w1', clock };
-  const common = { gap: null, base: 0n, lineage: lineageOf(place.archive, place.epoch), format: 1 } as const;
+  const common = { gap: null, base: 0n, lineage: lineageOf(place.archive, place.epoch) };
   const segment = (sequence: number): Buffer => {
     const previous = { sequence: sequence - 1, hash: place.epoch.hash, lastRevision: BigInt(sequence - 1) };
     const encoder = createSegmentEncoder(newSegmentHeader(author, { ...common, sequence, previous }));

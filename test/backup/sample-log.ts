@@ -1,8 +1,9 @@
 import { LogQueue } from '../../src/backup/archiver/log-queue.ts';
 import type { LeaseGrant } from '../../src/backup/format/batch.ts';
-import type { ArchiveFormat } from '../../src/backup/format/documents.ts';
+import { type ArchiveFormat, encodeDocument } from '../../src/backup/format/documents.ts';
 import type { RevisionEvents } from '../../src/backup/format/events.ts';
-import { type Archive, beginEpoch, createArchive, type Epoch } from '../../src/backup/log/archive.ts';
+import { ARCHIVE_KEY } from '../../src/backup/format/object-keys.ts';
+import { type Archive, beginEpoch, type Epoch, openArchive } from '../../src/backup/log/archive.ts';
 import { readLog } from '../../src/backup/log/log-reader.ts';
 import { LogWriter } from '../../src/backup/log/log-writer.ts';
 import type { ArchiveStore } from '../../src/backup/store/store-port.ts';
@@ -48,13 +49,27 @@ export function sampleRevisions(from: bigint, to: bigint): RevisionEvents[] {
 
 export const TESTED_FORMAT: ArchiveFormat = process.env['ETCD_MESOS_TEST_ARCHIVE_FORMAT'] === '1' ? 1 : 2;
 
+/** An empty archive as an earlier release may have made it. Only the suite `format-1` fills one in format 1. */
+export async function createArchiveIn(
+  format: ArchiveFormat,
+  store: ArchiveStore,
+  archiveId = 'a1',
+  owner = 'etcd',
+): Promise<Archive> {
+  const document = { format: 'etcd-mesos archive', version: format, archiveId, owner, createdAtMs: 1 };
+  if ((await store.head(ARCHIVE_KEY, never)) === null)
+    await store.put(ARCHIVE_KEY, encodeDocument(document), { ifAbsent: true, signal: never });
+
+  return await openArchive(store, { archiveId, owner }, never);
+}
+
 /** An archive with one epoch and an empty log. */
 export async function sampleArchive(
   store: ArchiveStore,
   archiveId = 'a1',
   format = TESTED_FORMAT,
 ): Promise<{ archive: Archive; epoch: Epoch }> {
-  const archive = await createArchive(store, { archiveId, owner: 'etcd', atMs: 1, format }, never);
+  const archive = await createArchiveIn(format, store, archiveId);
   const epoch = await beginEpoch(archive, { epoch: 1, clusterId: 'abc', parent: null, atMs: 2 }, never);
   return { archive, epoch };
 }

@@ -48,7 +48,7 @@ test.for([...RELEASES, WITH_TLS, WITH_COPY])(
       expect(await hashOf((await recover()).bytes)).toBe(await hashOf(await snapshotOf(puts(2, last))));
     await expectRecovered(450);
     const found = await current.sampleArchive(store);
-    const place = { ...found, archive: await upgradeArchive(found.archive, 3, never) };
+    const place = { ...found, archive: await upgradeArchive(found.archive, never) };
     const writer = await current.sampleWriter(place, 2);
     for (let revision = 451; revision <= 540; revision += 1) await writer.write(secondOf(revision));
     await packAll(place);

@@ -1,9 +1,8 @@
-import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, type TestContext, test } from 'vitest';
-import { openArchive, upgradeArchive } from '../../src/backup/log/archive.ts';
+import { openArchive } from '../../src/backup/log/archive.ts';
 import { retain } from '../../src/backup/upkeep/retention.ts';
 import { DAY_MS, HOUR_MS } from '../../src/base/duration.ts';
 import { readPin } from '../../src/protocol/artifact-pin.ts';
@@ -305,10 +304,6 @@ test.for([...RELEASES, WITH_TLS])(
   async (release, context) => {
     const released = await releasedProgram(context, release);
     const { trial, archive } = await startArchived(context, released);
-    const verifyByRelease = () =>
-      spawnSync(process.execPath, [released, 'backup', 'verify', `--archive=${archive}`], {
-        encoding: 'utf8',
-      });
     let scheduler = await startBuilt(trial, released);
     let cluster = await trial.settled('the released scheduler to form the cluster');
     const revisions = new Map<string, bigint>();
@@ -321,31 +316,8 @@ test.for([...RELEASES, WITH_TLS])(
     ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT));
     await write('continued');
     await trial.command('backup', 'now');
-    expect(verifyByRelease()).toMatchObject({ status: 0 });
-    await until('an estimate', PHASE_MS_MAX, async () => (await scheduler.view()).archive?.saving);
-    expect(await trial.command('status')).toMatch(
-      /--archive-format 2 would save about \d\d% of a full backup/,
-    );
-    await scheduler.stop();
-
-    ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT, '--archive-format=2'));
-    await until(
-      'a held upgrade',
-      PHASE_MS_MAX,
-      async () => (await scheduler.view()).archive?.storage?.heldFormat,
-    );
-    await scheduler.stop();
-    // Release 0.4 did not wait for the members.
-    const store = await openDirectoryArchiveStore(archive);
-    const opened = await upgradeArchive(
-      await openArchive(store, { archiveId: null, owner: null }, never),
-      2,
-      never,
-    );
-    ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT));
+    await until('the upgrade', PHASE_MS_MAX, async () => (await scheduler.view()).archive?.format === 2);
     await write('upgraded');
-    expect((await scheduler.view()).archive).toMatchObject({ format: 2 });
-    expect(verifyByRelease().stderr).toMatch(/newer (release|one)/);
     const copy = join(trial.directory, 'converted');
     expect(await runCli(['backup', 'copy', archive, copy], {}, null, PHASE_MS_MAX)).toMatchObject({
       code: 0,
@@ -364,6 +336,8 @@ test.for([...RELEASES, WITH_TLS])(
 
     const confirmedMs = clock.wallMs() + DAY_MS;
     const later = { clock: { ...clock, wallMs: () => confirmedMs }, confirmedMs, signal: never };
+    const store = await openDirectoryArchiveStore(archive);
+    const opened = await openArchive(store, { archiveId: null, owner: null }, never);
     await retain(opened, { keepFulls: 1, keepMs: HOUR_MS }, later);
     expect(readdirSync(join(archive, 'epochs'))).toEqual(['00000002']);
     expect(await runCli(['backup', 'verify', `--archive=${archive}`], {}, null, PHASE_MS_MAX)).toMatchObject({

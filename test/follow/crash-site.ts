@@ -10,6 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { zstdDecompressSync } from 'node:zlib';
 import { expect, type TestContext } from 'vitest';
 import { PROGRAM } from '../built-program.ts';
 import { blocksUnder } from '../manual/command-blocks.ts';
@@ -19,8 +20,8 @@ import { WAIT_MS_MAX } from './server.ts';
 import type { Trial } from './trial.ts';
 
 /*
- * The places of one follower, and a judge of what they hold that decodes nothing. Format 1 stores
- * random bytes as they are, so a place holds a write if one of its files has that write's mark.
+ * The places of one follower, and a judge of what they hold that knows no format of ours. In a log, zstd
+ * stores random bytes as they are, so a place holds a write if one of its files has that write's mark.
  */
 
 export const LOCATIONS = ['first', 'second'] as const;
@@ -40,6 +41,11 @@ export function createValue(): Buffer {
 /** A crash can leave a draft, or the data of a full backup that was never completed. Neither was saved. */
 function isUnfinished({ parentPath, name }: Dirent): boolean {
   return parentPath.endsWith('.drafts') || (name === 'data' && !existsSync(join(parentPath, 'full.json')));
+}
+
+function contentOf({ parentPath, name }: Dirent): Buffer {
+  const stored = readFileSync(join(parentPath, name));
+  return name === 'data' ? zstdDecompressSync(stored) : stored;
 }
 
 export class CrashSite {
@@ -71,7 +77,6 @@ export class CrashSite {
       archive: site.paths.first,
       'archive-copy': site.paths.second,
       'archive-key-file': 'none',
-      'archive-format': 1,
       ...(hasStateDir && { 'state-dir': stateDir }),
     };
 
@@ -111,7 +116,7 @@ export class CrashSite {
     for (const entry of readdirSync(path, { recursive: true, withFileTypes: true })) {
       if (!entry.isFile() || isUnfinished(entry)) continue;
 
-      const content = readFileSync(join(entry.parentPath, entry.name));
+      const content = contentOf(entry);
       const index = this.values.findLastIndex((value) => content.includes(value.subarray(-MARK_BYTES)));
       last = Math.max(last, index + 1);
     }

@@ -59,7 +59,6 @@ const COMMON = {
     rehearse_into: 'rehearsal',
     take_over_epoch: 3,
     restore_with_new_ca: true,
-    format: 2,
   },
   recovery: {
     unreachable_timeout_seconds: 600,

@@ -1,7 +1,7 @@
 import { describeError } from '../../base/errors.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Gap, SegmentHeader } from '../format/documents.ts';
-import { readSegment } from '../format/segment.ts';
+import { readUnjoined } from '../format/segment.ts';
 import type { Epoch } from '../log/archive.ts';
 import type { LogEntry } from '../log/log-writer.ts';
 import type { WatchMark } from '../log/watch-mark.ts';
@@ -54,7 +54,7 @@ async function readFile(store: ArchiveStore, key: string, signal: AbortSignal): 
   let mark: WatchMark | null = null;
   let last = 0n;
   try {
-    for await (const item of readSegment(key, store.read(key, { signal }))) {
+    for await (const item of readUnjoined(key, store.read(key, { signal }))) {
       if (item.kind === 'header') ({ header } = item);
       if (item.kind === 'batch') {
         file.atMs ??= item.batch.atMs;
@@ -83,7 +83,7 @@ async function* entriesOf(
   signal: AbortSignal,
 ): AsyncGenerator<LogEntry, void, undefined> {
   try {
-    for await (const item of readSegment(key, store.read(key, { signal }))) {
+    for await (const item of readUnjoined(key, store.read(key, { signal }))) {
       if (item.lastRevision > last) break;
       if (item.kind === 'batch' || item.kind === 'proof') yield item;
       if (item.sizeBytes === sizeBytes) return;

@@ -17,7 +17,7 @@ interface AddedSegment {
 
 /**
  * Returns the archive as it would be if the waiting stretches had been stored, or `archive` if they add nothing. Each
- * becomes a segment that is encoded when it is read. So a member of any release can recover from the spool, and nothing
+ * becomes a segment that is encoded when it is read. So a member can recover from the spool, and nothing
  * needs room or the right to write.
  */
 export async function withWaiting(
@@ -40,7 +40,7 @@ export async function withWaiting(
     if (gap === null && stretch.last <= previous.lastRevision) continue;
     const sequence = end.nextSequence + added.size;
     base = laterOf(base, gap);
-    const header = newSegmentHeader(author, { sequence, previous, gap, base, lineage, format: 1 });
+    const header = newSegmentHeader(author, { sequence, previous, gap, base, lineage });
     const encoder = createSegmentEncoder(header);
     let sizeBytes = 0;
     for await (const part of encoded(encoder, stretch, signal)) sizeBytes += part.byteLength;

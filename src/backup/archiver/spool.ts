@@ -2,7 +2,7 @@ import { describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { ArchiveError } from '../errors.ts';
 import { batchSizeBytes } from '../format/batch.ts';
-import { createSegmentEncoder, readSegment, type SegmentEncoder } from '../format/segment.ts';
+import { createSegmentEncoder, readUnjoined, type SegmentEncoder } from '../format/segment.ts';
 import type { SegmentItem } from '../format/segment-items.ts';
 import { newSegmentHeader, type SegmentAuthor } from '../log/log-segments.ts';
 import type { LogEntry } from '../log/log-writer.ts';
@@ -27,7 +27,7 @@ export interface SpoolFile {
   sizeBytes: number;
 }
 
-/** The size at which a spool file is rotated. Each file is deleted as soon as it has been read. */
+/** The size before compression at which a spool file is rotated. Each file is deleted as soon as it has been read. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
 /** Extra bytes for file overhead. They count towards an entry's size when checking whether the spool has room. */
 const FILE_ROOM_BYTES = 4096;
@@ -93,7 +93,7 @@ export class Spool {
     const usedBytes = [...this.kept.values()].reduce((sum, bytes) => sum + bytes, this.sizeBytes);
     if (usedBytes + entryBytes + FILE_ROOM_BYTES > this.#options.storage.bytesMax) return false;
     // A gap requires a new file because gaps are recorded in the file header.
-    const isFull = (this.#writing?.file.sizeBytes ?? 0) >= FILE_BYTES_MAX;
+    const isFull = (this.#writing?.encoder.weightBytes ?? 0) >= FILE_BYTES_MAX;
     if (isFull || entry.kind === 'gap') await this.#closeFile();
     const { file, encoder } =
       this.#writing === null
@@ -150,8 +150,6 @@ export class Spool {
       gap: entry.kind === 'gap' ? entry.gap : null,
       base: before,
       lineage: null,
-      // An earlier release can take over such a spool.
-      format: 1,
     });
     const encoder = createSegmentEncoder(header);
     const bytes = Buffer.concat([encoder.begin(), encode(encoder, entry)]);
@@ -184,6 +182,8 @@ export class Spool {
   async #closeFile(): Promise<void> {
     const open = this.#writing;
     this.#writing = null;
+    // This frees the compressor. A spool file needs no end frame.
+    open?.encoder.end(0);
     await open?.object.close().catch(() => undefined);
   }
 
@@ -193,7 +193,7 @@ export class Spool {
     // Stop appending to the file before reading it.
     if (this.#writing?.file === file) await this.#closeFile();
     const range = { offset: 0, length: file.sizeBytes };
-    this.#reading ??= readSegment(file.key, store.read(file.key, { range, signal }));
+    this.#reading ??= readUnjoined(file.key, store.read(file.key, { range, signal }));
     const { done, value } = await this.#reading.next();
     if (done !== true) {
       this.#readBytes = value.sizeBytes;

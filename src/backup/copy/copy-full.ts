@@ -6,6 +6,7 @@ import { type Archive, type Epoch, lineageOf } from '../log/archive.ts';
 import { type Full, markThinned, readFull, verifyFull } from '../log/full.ts';
 import { putData } from '../log/full-data.ts';
 import { sizeOf } from '../log/log-segments.ts';
+import { formatToWrite } from '../log/written-format.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 
 /**
@@ -41,13 +42,13 @@ export async function copyFull(
     if (isDamage(error) || (error instanceof ArchiveError && error.code === 'missing')) return error.message;
     throw error;
   }
-  const { compressed: _, ...kept } = original;
   try {
-    const stored =
-      to.format === 1
-        ? {}
-        : { compressed: put?.compressed ?? (await digestOf(to.store.read(key, { signal }))) };
-    const document: FullDocument = { ...kept, ...stored, version: to.format, lineage: lineageOf(to, epoch) };
+    const document: FullDocument = {
+      ...original,
+      compressed: put?.compressed ?? (await digestOf(to.store.read(key, { signal }))),
+      version: formatToWrite(to),
+      lineage: lineageOf(to, epoch),
+    };
     await verifyFull(to, { name, document }, signal);
     if (isThinned) await markThinned(to, original.epoch, name, signal);
     const options = { ifAbsent: true, signal };

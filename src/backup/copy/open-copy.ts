@@ -2,7 +2,7 @@ import { commandName, type Message, sentences } from '../../base/message.ts';
 import { quote } from '../../base/shell-quote.ts';
 import { ArchiveError, isKeyError } from '../errors.ts';
 import { isFollowed } from '../follow/follower-names.ts';
-import type { ArchiveFormat, SegmentHeader } from '../format/documents.ts';
+import type { SegmentHeader } from '../format/documents.ts';
 import { type Archive, createArchive, openArchive, scanEpochs } from '../log/archive.ts';
 import { lastHeaderOf } from '../log/log-end.ts';
 import type { ArchiveStore } from '../store/store-port.ts';
@@ -15,8 +15,6 @@ type Identity = Pick<Archive, 'id' | 'owner' | 'createdAtMs'>;
 interface Target {
   readonly store: ArchiveStore;
   readonly keyHint: Message;
-  /** Chooses the format of a new copy. The default is 2. */
-  readonly forNew?: (store: ArchiveStore, signal: AbortSignal) => Promise<ArchiveFormat>;
 }
 
 /**
@@ -59,19 +57,14 @@ export async function openCopyAlone(
 
 async function openOrCreate(
   from: Identity,
-  { store, keyHint, forNew }: Target,
+  { store, keyHint }: Target,
   signal: AbortSignal,
 ): Promise<Archive> {
   const { id: archiveId, owner, createdAtMs: atMs } = from;
   const to = await openArchive(store, { archiveId: null, owner: null }, signal).catch(
     async (error: unknown) => {
       if (!(error instanceof ArchiveError)) throw error;
-      if (error.code === 'missing')
-        return await createArchive(
-          store,
-          { archiveId, owner, atMs, format: await forNew?.(store, signal) },
-          signal,
-        );
+      if (error.code === 'missing') return await createArchive(store, { archiveId, owner, atMs }, signal);
       throw isKeyError(error) ? new ArchiveError(error.code, error.message, { hint: keyHint }) : error;
     },
   );

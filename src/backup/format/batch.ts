@@ -1,4 +1,3 @@
-import { assert } from '../../base/assert.ts';
 import { EventCollector, type EventList } from '../../etcd/event-list.ts';
 import { ArchiveError } from '../errors.ts';
 import type { RevisionEvents } from './events.ts';
@@ -26,7 +25,7 @@ export interface LeaseGrant {
 const EXPIRED = -1n;
 
 /*
- * Batch layout: time f64 · leases u32 · (id u64 · ttl i64)* · first revision u64 · revisions u32
+ * In format 1: time f64 · leases u32 · (id u64 · ttl i64)* · first revision u64 · revisions u32
  *     · (events u32 · (length u32 · event)*)*
  * If the revisions arrived at different times, the batch ends with one u32 per revision. Each value is the number of
  * milliseconds between `time` and the revision's arrival.
@@ -35,39 +34,8 @@ const HEAD_BYTES = 12;
 const LEASE_BYTES = 16;
 const REVISIONS_BYTES = 12;
 const LATER_BYTES = 4;
-const LATER_MS_MAX = 2 ** 32 - 1;
 
-export function encodeBatch(batch: Batch): Buffer {
-  const first = batch.revisions[0]?.revision ?? 0n;
-  const bytes = Buffer.allocUnsafe(batchSizeBytes(batch));
-  let offset = bytes.writeDoubleLE(batch.atMs, 0);
-  offset = bytes.writeUInt32LE(batch.leases.length, offset);
-  for (const { id, ttlSeconds } of batch.leases) {
-    offset = bytes.writeBigUInt64LE(BigInt.asUintN(64, id), offset);
-    offset = bytes.writeBigInt64LE(ttlSeconds ?? EXPIRED, offset);
-  }
-  offset = bytes.writeBigUInt64LE(first, offset);
-  offset = bytes.writeUInt32LE(batch.revisions.length, offset);
-  for (const [index, archived] of batch.revisions.entries()) {
-    const { revision, events } = archived;
-    assert(
-      revision === first + BigInt(index),
-      `revision ${revision} is out of sequence in the batch that starts at revision ${first}`,
-    );
-    offset = bytes.writeUInt32LE(events.length, offset);
-    for (const event of storedEvents(archived)) {
-      offset = bytes.writeUInt32LE(event.byteLength, offset);
-      bytes.set(event, offset);
-      offset += event.byteLength;
-    }
-  }
-  if (hasTimes(batch)) {
-    for (const revision of batch.revisions) offset = bytes.writeUInt32LE(laterMs(batch, revision), offset);
-  }
-  assert(offset === bytes.byteLength, 'the encoded batch must match its computed size');
-  return bytes;
-}
-
+/** The size in format 1, which is also what all limits count. */
 export function batchSizeBytes(batch: Batch): number {
   const revisions = batch.revisions.reduce((sum, one) => sum + storedSizeBytes(one), 0);
   const times = hasTimes(batch) ? batch.revisions.length * LATER_BYTES : 0;
@@ -105,10 +73,8 @@ export function readRevision(
 
 export const receivedAtMs = (batch: Batch, revision: ArchivedRevision): number => revision.atMs ?? batch.atMs;
 
-const laterMs = (batch: Batch, revision: ArchivedRevision): number =>
-  Math.min(LATER_MS_MAX, Math.max(0, Math.round(receivedAtMs(batch, revision) - batch.atMs)));
 const hasTimes = (batch: Batch): boolean =>
-  batch.revisions.some((revision) => laterMs(batch, revision) !== 0);
+  batch.revisions.some((revision) => Math.round(receivedAtMs(batch, revision) - batch.atMs) > 0);
 
 export function eventsSizeBytes(events: EventList): number {
   if (events instanceof EventCollector) return 4 + 4 * events.length + events.sizeBytes;

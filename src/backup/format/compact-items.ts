@@ -10,6 +10,8 @@ import {
 import { NEWER } from './frames.ts';
 import { recordItem, type SegmentItem } from './segment-items.ts';
 
+export type Stops = Pick<ReadonlySet<bigint>, 'has'>;
+
 type Entry = CompactFrame & { readonly batch: BlockBatch | null };
 
 /**
@@ -21,7 +23,7 @@ export async function* compactItems(
   name: string,
   header: SegmentItem,
   content: AsyncIterable<Uint8Array>,
-  stops: ReadonlySet<bigint>,
+  stops: Stops,
 ): AsyncGenerator<SegmentItem, void, undefined> {
   const hash = createPositionHash(header.hash);
   let { lastRevision } = header;

@@ -1,10 +1,10 @@
 import { assert } from '../../base/assert.ts';
 import { ArchiveError } from '../errors.ts';
 import { ContentReader } from '../store/content-reader.ts';
-import { type Batch, batchSizeBytes, decodeBatch, encodeBatch, receivedAtMs } from './batch.ts';
+import { type Batch, batchSizeBytes, decodeBatch, receivedAtMs } from './batch.ts';
 import { createBlockEncoder } from './compact-batches.ts';
 import { createCompactEncoder } from './compact-frames.ts';
-import { compactItems } from './compact-items.ts';
+import { compactItems, type Stops } from './compact-items.ts';
 import {
   decodeRecord,
   encodeRecord,
@@ -13,7 +13,7 @@ import {
   type SegmentHeader,
   segmentHeaderSchema,
 } from './documents.ts';
-import { createFrameDecoder, createFrameEncoder, type Frame, type FrameEncoder } from './frames.ts';
+import { createFrameDecoder, createFrameEncoder, type Frame } from './frames.ts';
 import { recordItem, type SegmentItem } from './segment-items.ts';
 
 /** Encodes one segment, which consists of a header frame, batch and proof frames, and an end frame. */
@@ -30,44 +30,16 @@ export interface SegmentEncoder {
   readonly hash: string;
   readonly lastRevision: bigint;
   readonly sizeBytes: number;
-  /** Its size for all limits. Format 2 counts batches before compression, so that a limit allows no more revisions. */
+  /** Its size for all limits. It counts batches before compression, so that a limit allows no more revisions. */
   readonly weightBytes: number;
 }
 
-/** Encodes the frames that follow the header. */
-interface BodyEncoder {
-  batch(batch: Batch): Buffer;
-  record(kind: 'proof' | 'end', record: object): Buffer;
-  hash(): string;
-}
-
-function firstFormat(frames: FrameEncoder): BodyEncoder {
-  return {
-    batch: (batch) => frames.encode('batch', encodeBatch(batch)),
-    record: (kind, record) => frames.encode(kind, encodeRecord(record)),
-    hash: () => frames.hash,
-  };
-}
-
-function compactFormat(headerHash: string): BodyEncoder {
-  const [frames, blocks] = [createCompactEncoder(headerHash), createBlockEncoder()];
-  return {
-    batch: (batch) => {
-      const { isFirst, body } = blocks.encode(batch);
-      return frames.encode(isFirst ? 'firstBatch' : 'batch', ...body);
-    },
-    record: (kind, record) => {
-      if (kind === 'end') blocks.close();
-      return frames.encode(kind, Buffer.from(JSON.stringify(record)));
-    },
-    hash: () => frames.hash,
-  };
-}
-
 export function createSegmentEncoder(header: SegmentHeader): SegmentEncoder {
-  const frames = createFrameEncoder();
-  const beginning = frames.encode('header', encodeRecord(header));
-  const body = header.version === 1 ? firstFormat(frames) : compactFormat(frames.hash);
+  assert(header.version > 1, 'format 1 is only read');
+
+  const headerFrame = createFrameEncoder();
+  const beginning = headerFrame.encode('header', encodeRecord(header));
+  const [frames, blocks] = [createCompactEncoder(headerFrame.hash), createBlockEncoder()];
   let lastRevision = BigInt(header.firstRevision) - 1n;
   let [sizeBytes, weightBytes, revisions, events] = [0, 0, 0, 0];
   const counted = (bytes: Buffer, weight = bytes.byteLength): Buffer => {
@@ -85,15 +57,18 @@ export function createSegmentEncoder(header: SegmentHeader): SegmentEncoder {
         events += some.length;
       }
       revisions += batch.revisions.length;
-      return counted(body.batch(batch), header.version === 1 ? undefined : batchSizeBytes(batch));
+
+      const { isFirst, body } = blocks.encode(batch);
+      return counted(frames.encode(isFirst ? 'firstBatch' : 'batch', ...body), batchSizeBytes(batch));
     },
-    proof: (proof) => counted(body.record('proof', proof)),
+    proof: (proof) => counted(frames.encode('proof', Buffer.from(JSON.stringify(proof)))),
     end: (closedAtMs) => {
       const end: SegmentEnd = { lastRevision: String(lastRevision), revisions, events, closedAtMs };
-      return counted(body.record('end', end));
+      blocks.close();
+      return counted(frames.encode('end', Buffer.from(JSON.stringify(end))));
     },
     get hash() {
-      return body.hash();
+      return frames.hash;
     },
     get lastRevision() {
       return lastRevision;
@@ -117,7 +92,7 @@ export function createSegmentEncoder(header: SegmentHeader): SegmentEncoder {
 export async function* readSegment(
   name: string,
   content: AsyncIterable<Uint8Array>,
-  stops: ReadonlySet<bigint> = new Set(),
+  stops: Stops = new Set(),
 ): AsyncGenerator<SegmentItem, void, undefined> {
   const decode = createFrameDecoder(name);
   const reader = createItemReader(name);
@@ -137,6 +112,14 @@ export async function* readSegment(
   } finally {
     await rest.close();
   }
+}
+
+/** Like {@link readSegment}, but yields each batch as it was written, and never joins it with its neighbours. */
+export function readUnjoined(
+  name: string,
+  content: AsyncIterable<Uint8Array>,
+): AsyncGenerator<SegmentItem, void, undefined> {
+  return readSegment(name, content, { has: () => true });
 }
 
 /** Decodes frames and checks that both the frames and the revisions are in order. */

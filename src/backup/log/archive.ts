@@ -17,6 +17,7 @@ import { type ArchiveStore, ArchiveStoreError, type ListedObject } from '../stor
 import { damageOf } from '../store/unreadable-parts.ts';
 import { identityFromContents } from './identity-from-contents.ts';
 import type { LogMemory } from './log-memory.ts';
+import { bestFormatFor } from './written-format.ts';
 
 /** An open archive whose ID and owner have been verified. */
 export interface Archive {
@@ -24,7 +25,7 @@ export interface Archive {
   readonly id: string;
   readonly owner: string;
   readonly createdAtMs: number;
-  /** The format of new segments and full backups. */
+  /** What `archive.json` states. Older objects may have an earlier format. */
   readonly format: ArchiveFormat;
   /** The reason why `archive.json` had to be reconstructed from other objects, or `null` if the file is intact. */
   readonly damage: string | null;
@@ -59,26 +60,22 @@ export async function createArchive(
     readonly archiveId: string;
     readonly owner: string;
     readonly atMs: number;
-    readonly format?: ArchiveFormat | undefined;
   },
   signal: AbortSignal,
 ): Promise<Archive> {
-  const { archiveId, owner, atMs, format: version = 2 } = wanted;
+  const { archiveId, owner, atMs } = wanted;
   await putOnce(
     store,
     ARCHIVE_KEY,
-    archiveDocument({ archiveId, owner, createdAtMs: atMs, version }),
+    archiveDocument({ archiveId, owner, createdAtMs: atMs, version: bestFormatFor(store) }),
     signal,
   );
   return await openArchive(store, { archiveId, owner }, signal);
 }
 
-/** Switches to a later format. What is stored stays as it is, but earlier releases no longer open the archive. */
-export async function upgradeArchive(
-  archive: Archive,
-  format: ArchiveFormat,
-  signal: AbortSignal,
-): Promise<Archive> {
+/** Switches to the best format for its store. What is stored stays as it is. */
+export async function upgradeArchive(archive: Archive, signal: AbortSignal): Promise<Archive> {
+  const format = bestFormatFor(archive.store);
   if (archive.format >= format) return archive;
   await putIdentity({ ...archive, format }, signal);
   return await reopenArchive(archive, signal);

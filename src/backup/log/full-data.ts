@@ -12,11 +12,11 @@ import {
   piecesIn,
   tableBytesOf,
 } from '../format/compact-snapshot.ts';
-import type { ArchiveFormat, FullDocument } from '../format/documents.ts';
+import type { FullDocument } from '../format/documents.ts';
 import { ContentReader } from '../store/content-reader.ts';
 import { type ArchiveStore, type PutOptions, readRange } from '../store/store-port.ts';
 
-/* Writes and reads the `data` object of a full backup, in either format. */
+/* Writes and reads the `data` object of a full backup. In format 1, it is not compressed. */
 
 type Stored = Pick<FullDocument, 'sizeBytes' | 'compressed'>;
 
@@ -24,16 +24,12 @@ export const storedBytesOf = ({ sizeBytes, compressed }: Stored): number =>
   compressed?.sizeBytes ?? sizeBytes;
 
 export async function putData(
-  { store, format }: { readonly store: ArchiveStore; readonly format: ArchiveFormat },
+  { store }: { readonly store: ArchiveStore },
   key: string,
   snapshot: AsyncIterable<Uint8Array>,
   signal: AbortSignal,
   onSent?: PutOptions['onSent'],
 ): Promise<Pick<Stored, 'compressed'>> {
-  if (format === 1) {
-    await store.put(key, snapshot, { ifAbsent: true, signal, onSent });
-    return {};
-  }
   const hash = createHash('sha256');
   const hashed = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
     for await (const part of compressSnapshot(snapshot)) {

@@ -17,6 +17,7 @@ import { damageOf } from '../store/unreadable-parts.ts';
 import { type Archive, type Epoch, lineageOf, loadDocument, reopenArchive } from './archive.ts';
 import { createHashCheck, databaseFile, putData, readData, storedBytesOf } from './full-data.ts';
 import { sizeOf } from './log-segments.ts';
+import { formatToWrite } from './written-format.ts';
 
 export interface Full {
   readonly name: string;
@@ -148,7 +149,7 @@ export async function putFull(
   }
   const document: FullDocument = {
     format: 'etcd-mesos full',
-    version: archive.format,
+    version: formatToWrite(archive),
     archiveId: archive.id,
     epoch: number,
     clusterId: epoch.document.clusterId,

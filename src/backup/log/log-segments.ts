@@ -1,12 +1,13 @@
 import type { Clock } from '../../base/ports.ts';
 import { ArchiveError, isDamage } from '../errors.ts';
-import type { ArchiveFormat, Gap, Lineage, SegmentHeader } from '../format/documents.ts';
+import type { Gap, Lineage, SegmentHeader } from '../format/documents.ts';
 import { segmentKey } from '../format/object-keys.ts';
 import { readSegment } from '../format/segment.ts';
 import type { SegmentItem } from '../format/segment-items.ts';
 import { isNotFound } from '../store/store-port.ts';
 import type { Archive, Epoch } from './archive.ts';
 import { type SegmentRead, segmentBytes } from './segment-bytes.ts';
+import { formatToWrite } from './written-format.ts';
 
 /** A position in the log, at the end of a frame. The hash covers the entire log up to this position. */
 export interface LogPosition {
@@ -37,13 +38,12 @@ export function newSegmentHeader(
     /** The revision after which the log has no gaps. */
     readonly base: bigint;
     readonly lineage: Lineage | null;
-    readonly format: ArchiveFormat;
   },
 ): SegmentHeader {
   const { sequence, previous, gap, base, lineage } = segment;
   return {
     format: 'etcd-mesos segment',
-    version: segment.format,
+    version: formatToWrite(archive),
     archiveId: archive.id,
     epoch: epoch.document.epoch,
     clusterId: epoch.document.clusterId,

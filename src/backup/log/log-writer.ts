@@ -209,7 +209,6 @@ export class LogWriter {
       gap,
       base: laterOf(this.#base, gap),
       lineage: lineageOf(archive, epoch),
-      format: archive.format,
     });
     const encoder = createSegmentEncoder(header);
     const parts = [encoder.begin(), encode(encoder)];

@@ -1,8 +1,7 @@
-import { type FormatOptions, formatForNew } from '../../archiving/format-choice.ts';
 import type { ArchiveHost, OpenedArchive } from '../../archiving/host.ts';
 import { settleSpool } from '../../archiving/kept-spool.ts';
 import { ownArchiveIn, type Place } from '../../archiving/places.ts';
-import type { ArchivingOptions } from '../../archiving/shared.ts';
+import type { ArchivingOptions, Shared } from '../../archiving/shared.ts';
 import { openKnown, targetIn, writtenBy } from '../../archiving/store-opening.ts';
 import { findTakeover } from '../../archiving/takeover.ts';
 import { openCopyAlone } from '../../backup/copy/open-copy.ts';
@@ -65,17 +64,16 @@ export async function openOwnArchive(input: OpeningInput, signal: AbortSignal): 
 
 /** Opens the copy while the archive is away. Rejects unless its archive ID, newest epoch and cluster ID fit the record. */
 export async function openCopyToFeed(
-  options: FormatOptions,
+  { access, clock }: Pick<Shared, 'access' | 'clock'>,
   copy: Place,
   record: ClusterRecord,
   signal: AbortSignal,
 ): Promise<OpenedArchive> {
-  const { access, clock } = options;
   const id = record.archive?.id ?? (await copy.open(signal))?.id;
   if (id === undefined || id === access.givenUp)
     throw new ArchiveError('missing', 'the archive must be created first');
   const identity = { id, owner: record.cluster, createdAtMs: clock.wallMs(), generation: record.generation };
-  const archive = await openCopyAlone(identity, await targetIn(options, copy, signal), signal);
+  const archive = await openCopyAlone(identity, await targetIn(copy, signal), signal);
   await assertNewestEpoch(archive, record, signal);
   const epoch = await beginOwnEpoch(archive, record, clock, signal);
   // The writers of a copy count their own generations.
@@ -162,10 +160,5 @@ async function openNew(input: OpeningInput, intended: string | null, signal: Abo
     { archive: { id: archiveId, place: access.location, made: false }, writtenBy: 0 },
     signal,
   );
-  const format = await formatForNew(input, store, signal);
-  return await createArchive(
-    store,
-    { archiveId, owner: record.cluster, format, atMs: clock.wallMs() },
-    signal,
-  );
+  return await createArchive(store, { archiveId, owner: record.cluster, atMs: clock.wallMs() }, signal);
 }

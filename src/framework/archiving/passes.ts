@@ -81,7 +81,6 @@ export function deriveFacts(
     revision: clusterRevisionOf(pass),
     sign: hasData ? sign : null,
     isInOutage: record.outage !== null || record.recovery !== null,
-    readableFormats: readableBy(pass),
     rolloutId: record.rollout?.id,
     recoveries: record.recoveries,
     uninstallEnd: isUninstalling(record) ? (before?.uninstallEnd ?? uninstallEndIn(pass)) : null,
@@ -128,15 +127,4 @@ function clusterRevisionOf({ record, decision }: ArchivePass): bigint {
     status?.probe?.clusterId === record.epoch.clusterId ? status.probe.revision : [],
   );
   return BigInt(highestUint64(['0', ...revisions]));
-}
-
-/** The newest format for each supervisor, or `null` if no member with the same artifact has answered. */
-function readableBy(pass: ArchivePass): readonly (number | null)[] {
-  const seats = Map.groupBy(pass.record.seats, ({ pinned }) => pinned.artifact);
-  return [...seats.values()].flatMap((alike): readonly (number | null)[] => {
-    const formats = pass.decision.members.flatMap(({ seat, status }) =>
-      status !== null && alike.some(({ id }) => id === seat) ? (status.recovery?.archiveFormat ?? 1) : [],
-    );
-    return formats.length === 0 ? [null] : formats;
-  });
 }

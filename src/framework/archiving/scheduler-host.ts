@@ -37,8 +37,7 @@ export function createSchedulerHost(options: ArchivingOptions & Pick<ArchiveHost
       const opened = await openOwnArchive({ ...options, passes, places, store, record, isFirst }, signal);
       return { ...opened, headStart };
     },
-    openCopy: async (copy, signal) =>
-      await openCopyToFeed({ ...options, passes }, copy, await awaitData(signal), signal),
+    openCopy: async (copy, signal) => await openCopyToFeed(options, copy, await awaitData(signal), signal),
     confirmTime: (signal) => passes.first(({ seen }) => timesOf(seen).confirmedMs, signal),
     beginAttempt: ({ epoch: { source, clusterId } }, ended) => {
       headStart?.take();

@@ -12,19 +12,11 @@ import { partsSchema } from './message-parts.ts';
  */
 export const ARCHIVE_STATES = ['waiting', 'starting', 'following', 'no-member', 'away', 'refused'] as const;
 
-/** The size in format 2, as a share of the size in format 1. It is estimated from samples. */
-const formatSavingSchema = z.object({ fullShare: z.number(), logShare: z.number().nullable() });
-export type FormatSaving = z.infer<typeof formatSavingSchema>;
-
-/** How a place stores its log. Absent for a directory, unless an upgrade waits. */
+/** How a place stores its log. Absent for a directory that can fence. */
 const storageSchema = z.object({
   format: z.number().int(),
-  /** The format of `--archive-format`, while the place waits for every member to be able to read it. */
-  heldFormat: z.number().int().optional(),
   /** Whether the server refuses a second writer atomically. */
   canFence: z.boolean(),
-  /** Without packs: how many segments there are, and about how many objects they would be in packs. */
-  unpacked: z.object({ segments: z.number(), objects: z.number() }).optional(),
   /** With packs: the segment of the newest epoch that packing has reached. */
   packedUpTo: z.number().optional(),
   /** Why the last attempt to upgrade or to pack has failed. */
@@ -107,8 +99,6 @@ export const archiveViewSchema = z.object({
   id: z.string().nullable(),
   /** The format in which the archive is written. Absent until the archive has been opened. */
   format: z.number().int().optional(),
-  /** Present if the archive has format 1. */
-  saving: formatSavingSchema.optional(),
   storage: storageSchema.optional(),
   retention: retentionSchema.optional(),
   state: z.enum(ARCHIVE_STATES),

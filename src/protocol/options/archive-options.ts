@@ -6,7 +6,6 @@ import {
   integerKind,
   matching,
   type OptionKind,
-  oneOfNumbersKind,
   pathKind,
   sizeKind,
   switchKind,
@@ -107,16 +106,6 @@ export const ARCHIVE_OPTIONS = {
     about:
       'Lets --bootstrap=restore make a new CA if the order key does not open the archived one. ' +
       'Clients without a proxy then need new certificates.',
-  }),
-  archiveFormat: option({
-    name: 'archive-format',
-    group: 'archive',
-    kind: oneOfNumbersKind([1, 2, 3]),
-    whenAbsent:
-      'a new archive gets format 3 in S3 and 2 in a directory, and an existing one keeps its format',
-    about:
-      'Format 2 is much smaller, and needs release 0.4. Format 3 packs the log in S3 into few objects, and needs 0.5. ' +
-      'Both backup locations are upgraded once every member can read the format. That cannot be undone.',
   }),
   ...placeRows('archive'),
   archiveSegmentIntervalMs: option({

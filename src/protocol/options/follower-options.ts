@@ -5,6 +5,7 @@ import { ETCD_ACCESS_OPTIONS } from './etcd-access-options.ts';
 import { type OptionSpec, option } from './option-spec.ts';
 import type { OptionTable } from './option-table.ts';
 import { OPTIONS } from './options.ts';
+import { RETIRED_ARCHIVE_FORMAT } from './retired-options.ts';
 
 /** The options of `backup follow` in a configuration directory. */
 export const FOLLOWER_FILE = 'follower.json';
@@ -40,10 +41,6 @@ const FOLLOWER_OPTIONS = {
     about:
       'Lets a follower take the archive from the etcd of this epoch, once nobody writes there. A new follower needs it after a restore that has changed the cluster ID.',
     otherwise: 'an archive stays with its cluster',
-  },
-  archiveFormat: {
-    ...OPTIONS.archiveFormat,
-    about: 'Format 2 is much smaller than 1, and 3 packs the log in S3. An upgrade cannot be undone.',
   },
   archiveSegmentIntervalMs: {
     ...OPTIONS.archiveSegmentIntervalMs,
@@ -100,6 +97,9 @@ export const FOLLOWER_TABLE: OptionTable = {
   specs: Object.fromEntries(
     Object.entries(FOLLOWER_OPTIONS).map(([key, spec]) => [key, withEtcdctlAliases(spec)]),
   ),
-  retired: Object.entries(UNREAD_VARIABLES).map(([name, why]) => ({ in: 'environment', name, why })),
+  retired: [
+    ...RETIRED_ARCHIVE_FORMAT,
+    ...Object.entries(UNREAD_VARIABLES).map(([name, why]) => ({ in: 'environment' as const, name, why })),
+  ],
   isLenient: true,
 };

@@ -99,7 +99,17 @@ const OF_2019: readonly {
   })),
 ];
 
+const BEST_FORMAT = 'every backup location is written in the best format for its storage';
+
+export const RETIRED_ARCHIVE_FORMAT: readonly RetiredName[] = [
+  { in: 'flag', name: 'archive-format', why: BEST_FORMAT },
+  { in: 'file', name: 'archive-format', why: BEST_FORMAT },
+  { in: 'file', name: 'archive.format', why: BEST_FORMAT },
+  { in: 'environment', name: 'ETCD_MESOS_ARCHIVE_FORMAT', why: BEST_FORMAT },
+];
+
 export const RETIRED: readonly RetiredName[] = [
+  ...RETIRED_ARCHIVE_FORMAT,
   ...FLAGS.map(([name, why]) => ({ in: 'flag' as const, name, why })),
   { in: 'environment', name: 'SINGLE_INSTANCE_PER_SLAVE', why: ONE_PER_HOST },
   ...KEYS_OF_2015.map(([name, why]) => ({ in: 'file' as const, name, why })),

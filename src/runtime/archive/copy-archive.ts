@@ -3,7 +3,6 @@ import { type CheckedCopy, copyAndCheck } from '../../backup/copy/checked-copy.t
 import type { CopierOptions } from '../../backup/copy/epoch-copier.ts';
 import { openCopy } from '../../backup/copy/open-copy.ts';
 import { ArchiveError } from '../../backup/errors.ts';
-import type { ArchiveFormat } from '../../backup/format/documents.ts';
 import { ARCHIVE_KEY } from '../../backup/format/object-keys.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
 import { PLACE_OPTIONS } from '../../protocol/stores/place-options.ts';
@@ -62,10 +61,7 @@ export async function copyArchive(
   const ownerModels = [place, path.join(places.from.archive, ARCHIVE_KEY), path.dirname(place)];
   const store = await openArchiveStore(places.to, { readOnly: false, ownerModels }, signal);
   const keyHint = 'Pass the copy’s key in --to-key-file, or --decrypt if it has none.';
-  // The members are not known here, but they read the original.
-  const forNew = (): Promise<ArchiveFormat> =>
-    Promise.resolve(from.format === 3 && store.capabilities.usesPacks ? 3 : 2);
-  const to = await openCopy(from, { store: sealedStore(store, key), keyHint, forNew }, signal);
+  const to = await openCopy(from, { store: sealedStore(store, key), keyHint }, signal);
   const clock = createSystemClock();
   await refuseIfInUse(to, { clock, onWait }, signal);
 

@@ -112,7 +112,6 @@ export async function createArchiveAccess(
     withScratch: async (sizeBytes, use) =>
       await workWithRoom(path.join(options.stateDir, PREVIEW_DIRECTORY), 'reading a backup', sizeBytes, use),
     givenUp: options.archiveGivenUp,
-    format: ([1, 2, 3] as const).find((format) => format === options.archiveFormat),
     isPaced: true,
     createSnapshotFile: (sizeBytes) => createSnapshotFile(options, sizeBytes),
     connect: (url, purpose) => {

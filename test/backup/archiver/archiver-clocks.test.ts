@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest';
 import { createLagMeter } from '../../../src/backup/archiver/archiver-status.ts';
-import { decodeBatch, encodeBatch } from '../../../src/backup/format/batch.ts';
+import { decodeBatch } from '../../../src/backup/format/batch.ts';
 import { scheduleOf } from '../../../src/protocol/options/schedule.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { createFakeMember } from '../fake-member.ts';
+import { encodeBatch } from '../first-format/writers.ts';
 import { listFulls } from '../listings.ts';
 import { never, sampleArchive, sampleQueue, sampleRevisions } from '../sample-log.ts';
 import { type RunOptions, start } from './archiver-run.ts';

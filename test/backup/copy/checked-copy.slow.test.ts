@@ -37,9 +37,10 @@ async function copy(from: Archive, store: ArchiveStore): Promise<CheckedCopy> {
 const opened = (store: ArchiveStore): Promise<Archive> =>
   openArchive(store, { archiveId: null, owner: null }, never);
 
+/** Spares a segment's header, in which a survey would see the damage. */
 function altered(bytes: Buffer): Buffer {
-  const middle = Math.floor(bytes.length / 2);
-  return Buffer.from(bytes).fill(bytes.readUInt8(middle) ^ 1, middle, middle + 1);
+  const at = Math.floor(0.7 * bytes.length);
+  return Buffer.from(bytes).fill(bytes.readUInt8(at) ^ 1, at, at + 1);
 }
 
 const DAMAGE = {

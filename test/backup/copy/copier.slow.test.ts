@@ -17,7 +17,15 @@ import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { clock } from '../../wait.ts';
 import { failingStore } from '../failing-store.ts';
 import { listEpochs, listFulls } from '../listings.ts';
-import { contentOf, never, sampleArchive, sampleRevisions, sampleWriter, shown } from '../sample-log.ts';
+import {
+  contentOf,
+  never,
+  sampleArchive,
+  sampleRevisions,
+  sampleWriter,
+  shown,
+  TESTED_FORMAT,
+} from '../sample-log.ts';
 import { BASE, KEYS, meaningOf, SampleHistory } from './sample-history.ts';
 
 const ANY = { archiveId: null, owner: null };
@@ -184,7 +192,7 @@ describe('full backups', () => {
     const history = await SampleHistory.begin(store);
     await history.write(2);
     const key = fullDataKey(1, (await history.full()).name);
-    store.objects.get(key)?.fill('?', 9000, 9004);
+    store.objects.get(key)?.fill('?', 100, 104);
     expect(await copy(history.archive, to)).toEqual([expect.stringContaining(key)]);
     expect(to.objects.has(key)).toBe(false);
     expect(await rangesIn(to)).toEqual([[0, 2]]);
@@ -360,20 +368,23 @@ describe('a copier leaves alone', () => {
   });
 });
 
-test('a copy of an old archive has the compact format, and is much smaller', async () => {
-  const [store, to] = [
-    createMemoryArchiveStore({ grows: false }),
-    createMemoryArchiveStore({ grows: false }),
-  ];
-  const history = await SampleHistory.begin(store, 1);
-  await history.write(200);
-  await copy(history.archive, to);
-  const bytesIn = ({ objects }: typeof to, part: string): number =>
-    [...objects].reduce((sum, [key, { length }]) => sum + (key.includes(part) ? length : 0), 0);
-  expect(bytesIn(to, '/log/')).toBeLessThan(bytesIn(store, '/log/') / 10);
-  expect(bytesIn(to, '/data')).toBeLessThan(bytesIn(store, '/data') / 3);
-  const archive = await openArchive(to, ANY, never);
-  const [epoch = history.epoch] = await listEpochs(archive, never);
-  expect((await findLogEnd(archive, epoch, never)).header?.version).toBe(2);
-  expect((await listFulls(archive, epoch, never)).map(({ document }) => document.version)).toEqual([2]);
-});
+test.runIf(TESTED_FORMAT === 1)(
+  'a copy of an old archive has the compact format, and is much smaller',
+  async () => {
+    const [store, to] = [
+      createMemoryArchiveStore({ grows: false }),
+      createMemoryArchiveStore({ grows: false }),
+    ];
+    const history = await SampleHistory.begin(store, 1);
+    await history.write(200);
+    await copy(history.archive, to);
+    const bytesIn = ({ objects }: typeof to, part: string): number =>
+      [...objects].reduce((sum, [key, { length }]) => sum + (key.includes(part) ? length : 0), 0);
+    expect(bytesIn(to, '/log/')).toBeLessThan(bytesIn(store, '/log/') / 10);
+    expect(bytesIn(to, '/data')).toBeLessThan(bytesIn(store, '/data') / 3);
+    const archive = await openArchive(to, ANY, never);
+    const [epoch = history.epoch] = await listEpochs(archive, never);
+    expect((await findLogEnd(archive, epoch, never)).header?.version).toBe(3);
+    expect((await listFulls(archive, epoch, never)).map(({ document }) => document.version)).toEqual([3]);
+  },
+);

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { ArchiveFormat, Proof } from '../../../src/backup/format/documents.ts';
 import { TLS_KEY } from '../../../src/backup/format/object-keys.ts';
-import { type Archive, beginEpoch, createArchive, type Epoch } from '../../../src/backup/log/archive.ts';
+import { type Archive, beginEpoch, type Epoch } from '../../../src/backup/log/archive.ts';
 import { type Full, putFull } from '../../../src/backup/log/full.ts';
 import { findLogEnd } from '../../../src/backup/log/log-end.ts';
 import { readLog } from '../../../src/backup/log/log-reader.ts';
@@ -12,7 +12,15 @@ import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { RECOVERY_REPORT } from '../../framework/sample-recovery.ts';
 import { clock } from '../../wait.ts';
 import { listEpochs, listFulls } from '../listings.ts';
-import { never, sampleRevision, sampleRevisions, sampleWriter, shown } from '../sample-log.ts';
+import {
+  createArchiveIn,
+  never,
+  sampleRevision,
+  sampleRevisions,
+  sampleWriter,
+  shown,
+  TESTED_FORMAT,
+} from '../sample-log.ts';
 import { smallestBackend } from '../smallest-backend.ts';
 
 export const BASE = 100n;
@@ -28,8 +36,8 @@ export class SampleHistory {
   log: LogWriter;
   #generation = 1;
 
-  static async begin(store: ArchiveStore, format: ArchiveFormat = 1): Promise<SampleHistory> {
-    const archive = await createArchive(store, { archiveId: 'a1', owner: 'etcd', atMs: 1, format }, never);
+  static async begin(store: ArchiveStore, format: ArchiveFormat = TESTED_FORMAT): Promise<SampleHistory> {
+    const archive = await createArchiveIn(format, store);
     const epoch = await beginEpoch(archive, { epoch: 1, clusterId: 'abc', parent: null, atMs: 2 }, never);
     const history = new SampleHistory(archive, epoch, await sampleWriter({ archive, epoch }, 1));
     await history.log.writeGap({ reason: 'begin', from: '1', to: String(BASE) });

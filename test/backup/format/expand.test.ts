@@ -1,9 +1,10 @@
 import { zstdCompressSync } from 'node:zlib';
 import { expect, test } from 'vitest';
-import { decodeBatch, encodeBatch } from '../../../src/backup/format/batch.ts';
+import { decodeBatch } from '../../../src/backup/format/batch.ts';
 import { expand } from '../../../src/backup/format/expand.ts';
 import { partsOf } from '../../../src/backup/store/store-port.ts';
 import { unpacked } from '../../../src/backup/store/unpack.ts';
+import { encodeBatch } from '../first-format/writers.ts';
 
 const MIB = 1024 * 1024;
 

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { Readable } from 'node:stream';
 import { expect } from 'vitest';
 import type * as z from 'zod';
 import { ArchiveError } from '../../../src/backup/errors.ts';
@@ -8,17 +9,17 @@ import {
   createCompactEncoder,
 } from '../../../src/backup/format/compact-frames.ts';
 import {
-  type ArchiveFormat,
   archiveDocumentSchema,
   decodeDocument,
   encodeDocument,
   epochDocumentSchema,
 } from '../../../src/backup/format/documents.ts';
 import { createFrameDecoder, createFrameEncoder, type Frame } from '../../../src/backup/format/frames.ts';
-import { readSegment } from '../../../src/backup/format/segment.ts';
+import { readSegment, readUnjoined } from '../../../src/backup/format/segment.ts';
 import { fuzzTest } from '../../fuzz.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import type { RandomStream } from '../../sim/prng.ts';
+import { createSegmentEncoder } from '../first-format/writers.ts';
 import { sampleArchive, sampleRevisions, sampleWriter } from '../sample-log.ts';
 
 /*
@@ -31,7 +32,7 @@ fuzzTest(
   1000,
   { read: 0.01, corrupt: 0.01 },
   async () => {
-    const bases = (await sampleSegments(1)).map((bytes) =>
+    const bases = (await Promise.all((await sampleSegments()).map(toFirstFormat))).map((bytes) =>
       [...createFrameDecoder('sample')(bytes)].map(({ kind, read }) => ({
         kind,
         payload: read((payload) => payload),
@@ -49,7 +50,7 @@ fuzzTest(
   1500,
   { read: 0.01, corrupt: 0.01 },
   async () => {
-    const bases = await sampleSegments(2);
+    const bases = await sampleSegments();
     const kinds = Object.keys(COMPACT_KINDS) as (keyof typeof COMPACT_KINDS)[];
     return async (random, reach) => {
       const bytes = random.pick(bases);
@@ -96,9 +97,9 @@ interface Part {
 }
 
 /** Normal segments, with batches, proofs, gaps and ends. */
-async function sampleSegments(format: ArchiveFormat): Promise<readonly Buffer[]> {
+async function sampleSegments(): Promise<readonly Buffer[]> {
   const store = createMemoryArchiveStore();
-  const log = await sampleWriter(await sampleArchive(store, 'a1', format), 1, { segmentBytesMax: 2_500 });
+  const log = await sampleWriter(await sampleArchive(store, 'a1', 2), 1, { segmentBytesMax: 2_500 });
   for (let from = 1n; from < 60n; from += 10n) {
     await log.write({
       atMs: 1,
@@ -111,6 +112,19 @@ async function sampleSegments(format: ArchiveFormat): Promise<readonly Buffer[]>
   await log.writeGap({ reason: 'lost', from: '61', to: '62' });
   await log.close();
   return [...store.objects].filter(([key]) => key.includes('/log/')).map(([, bytes]) => bytes);
+}
+
+async function toFirstFormat(segment: Buffer): Promise<Buffer> {
+  const [first, ...items] = await Array.fromAsync(readUnjoined('sample', Readable.from([segment])));
+  if (first?.kind !== 'header') expect.fail('no header');
+
+  const encoder = createSegmentEncoder({ ...first.header, version: 1 });
+  const parts = [encoder.begin()];
+  for (const item of items) {
+    if (item.kind === 'batch') parts.push(encoder.batch(item.batch));
+    else parts.push(item.kind === 'proof' ? encoder.proof(item.proof) : encoder.end(0));
+  }
+  return Buffer.concat(parts);
 }
 
 function encoded(frames: readonly Part[]): Buffer {

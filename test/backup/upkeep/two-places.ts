@@ -64,7 +64,7 @@ export class TwoPlaces {
   static async create(isBucket: boolean, atMs: number): Promise<TwoPlaces> {
     const [one, other] = [!isBucket, isBucket].map((grows) => createMemoryArchiveStore({ grows }));
     if (one === undefined || other === undefined) throw new Error('no stores');
-    const identity = { archiveId: 'a1', owner: 'etcd', atMs, format: isBucket ? 3 : 2 } as const;
+    const identity = { archiveId: 'a1', owner: 'etcd', atMs };
     const first = await createArchive(one, identity, never);
     const second = await openCopy(first, { store: other, keyHint: '' }, never);
 

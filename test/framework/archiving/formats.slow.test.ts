@@ -8,23 +8,17 @@ import { HOUR_MS } from '../../../src/base/duration.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import { BUCKET_CAPABILITIES } from '../../../src/protocol/stores/capabilities.ts';
 import { CountingBucket } from '../../backup/counting-bucket.ts';
-import { never } from '../../backup/sample-log.ts';
+import { createArchiveIn, never } from '../../backup/sample-log.ts';
 import { readBackOnly } from '../../backup/test-restores.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { status } from '../fake-master.ts';
-import { FORMED, type Kept, memberOn, world } from './archiving-world.ts';
+import { FORMED, type Kept, KNOWN, world } from './archiving-world.ts';
 
 const OUTAGE = { id: 'outage' } as ClusterRecord['outage'];
 const WAIT_MS = 600_000;
 const formatOf = async (store: ArchiveStore) =>
   (await openArchive(store, { archiveId: null, owner: null }, never)).format;
 const shown = ({ archiving }: Kept): string => JSON.stringify(archiveDetails(archiving.view(), 0));
-
-function reading(archiveFormat: number): Kept['members'] {
-  const member = memberOn('etcd-0-seat');
-  const recovery = { ...(member.status?.recovery ?? expect.fail('no recovery')), archiveFormat };
-  return () => [{ ...member, status: status({ ...member.status, recovery }) }];
-}
 
 function copyTo(store: ArchiveStore): PlaceAccess {
   return {
@@ -45,50 +39,26 @@ test('a new place gets packs only if it is a bucket', async () => {
   expect([await formatOf(store), await formatOf(copy)]).toEqual([2, 3]);
 });
 
-test('an archive is packed once the operator has asked and the members can read it, but not during an outage', async () => {
-  const { begin, store, clock, member, archived } = world(createMemoryArchiveStore({ grows: false }));
-  const copy = new CountingBucket().store;
-  const start = (record: ClusterRecord, format?: 3): Kept => {
-    const kept = begin(
-      { ...record, epoch: { ...record.epoch, phase: 'go' } },
-      { format, copy: copyTo(copy) },
-    );
-    return Object.assign(kept, { record, members: reading(2) });
-  };
-  const first = start(FORMED);
-  await clock.runUntil(() => first.archiving.view().copy?.state === 'following', WAIT_MS);
-  for (let count = 0; count < 560; count += 1) {
+test.for([1, 2] as const)(
+  'an archive of format %i goes on growing, is upgraded, and is packed',
+  async (format) => {
+    const { begin, store, clock, member, archived } = world(createMemoryArchiveStore({ grows: false }));
+    await createArchiveIn(format, store, KNOWN.id, FORMED.cluster);
+
+    const kept = begin(FORMED);
+    await clock.runUntil(() => kept.archiving.view().lastFull !== null, WAIT_MS);
+    for (let count = 0; count < 560; count += 1) {
+      member.write(1);
+      await archived(kept);
+    }
+
+    await clock.runUntil(() => shown(kept).includes('packed up to segment 499'), WAIT_MS);
+    expect(await formatOf(store)).toBe(3);
+    expect(store.objects.size).toBeLessThan(100);
     member.write(1);
-    await archived(first);
-  }
-  first.members = reading(3);
-  void first.archiving.fullNow('a test');
-  await clock.runUntil(
-    () => /--archive-format 3 would pack them into about \d\d objects/.test(shown(first)),
-    WAIT_MS,
-  );
-  first.stop.abort();
-
-  const kept = start(first.record, 3);
-  await clock.runUntil(() => shown(kept).includes('format 3 waits until every member'), WAIT_MS);
-  const calm = kept.record;
-  kept.record = { ...calm, outage: OUTAGE };
-  kept.members = reading(3);
-  const [sinceMs, survey] = [clock.monotonicMs(), kept.archiving.view().lastSurvey];
-  await clock.runUntil(() => clock.monotonicMs() > sinceMs + 90_000, WAIT_MS);
-  expect([await formatOf(store), await formatOf(copy), kept.archiving.view().lastSurvey]).toEqual([
-    2,
-    2,
-    survey,
-  ]);
-
-  kept.record = calm;
-  await clock.runUntil(() => shown(kept).includes('packed up to segment 499'), WAIT_MS);
-  await clock.runUntil(() => kept.archiving.view().copy?.storage?.format === 3, WAIT_MS);
-  expect(store.objects.size).toBeLessThan(100);
-  member.write(1);
-  await archived(kept);
-});
+    await archived(kept);
+  },
+);
 
 test('an outage interrupts the pruning, which begins anew after it', async () => {
   const { begin, clock } = world();

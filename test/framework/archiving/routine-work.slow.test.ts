@@ -35,8 +35,6 @@ function setUp() {
   const upkeep = { limits: { segmentMs: 0 }, retain: null, verification: null, testRestore: readBackOnly };
   const { archiving } = begin(FORMED, {
     isPaced: true,
-    // Compression runs on other threads, for which the virtual clock does not wait.
-    format: 1,
     fullSchedule: scheduleOf('* * * * *'),
     connect: (url) => {
       const client = member.connect(url);

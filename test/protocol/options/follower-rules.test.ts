@@ -70,3 +70,13 @@ test.for<[unknown, string]>([
 ])('refuses the file %#', ([content, message]) => {
   expect(() => resolve(content)).toThrow(message);
 });
+
+test.for<Partial<OptionInputs>>([
+  { argv: ['--archive-format', '3'] },
+  { environment: { ETCD_MESOS_ARCHIVE_FORMAT: '2' } },
+  { file: { name: '/etc/backup/follower.json', content: { ...NEEDED, 'archive-format': 1 } } },
+])('archive-format is ignored with a warning: %j', (inputs) => {
+  const file = { name: '/etc/backup/follower.json', content: NEEDED };
+  const { warnings } = resolveFollowOptions({ argv: [], environment: {}, file, ...inputs }, '/state');
+  expect(warnings).toEqual([expect.stringContaining('has no effect: every backup location is written in')]);
+});

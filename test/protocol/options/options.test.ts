@@ -455,14 +455,6 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
     bad: ['', 's3://', 's3://a:b/x', 's3:///x', 'https://bucket/x', 's3://bucket/a b'],
   },
   archiveGivenUp: { good: [['9f2c-1', '9f2c-1']], bad: ['', 'a b', 'a/b'], with: IN_DIRECTORY },
-  archiveFormat: {
-    good: [
-      ['1', 1],
-      ['2', 2],
-    ],
-    bad: ['0', '4', 'zstd'],
-    with: IN_DIRECTORY,
-  },
   archiveS3Endpoint: {
     good: [
       ['https://s3.example.com:9000', 'https://s3.example.com:9000'],

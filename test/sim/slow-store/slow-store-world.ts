@@ -113,7 +113,7 @@ export class SlowStoreWorld {
   /** Compression runs on other threads, for which the virtual clock does not wait. */
   async #createArchive(): Promise<{ readonly archive: Archive; readonly epoch: Epoch }> {
     const { clusterId } = this.etcd.model.current;
-    const identity = { archiveId: 'a1', owner: 'etcd', atMs: 1, format: 1 } as const;
+    const identity = { archiveId: 'a1', owner: 'etcd', atMs: 1 };
 
     const archive = await createArchive(this.bucket.store, identity, never);
     const epoch = await beginEpoch(archive, { epoch: 1, clusterId, parent: null, atMs: 2 }, never);
