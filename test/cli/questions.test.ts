@@ -8,7 +8,8 @@ afterEach(() => {
 });
 
 test.for<[input: string, isTTY: boolean, answers: boolean[]]>([
-  ['y\n', false, [true, true]],
+  ['y\n', false, [true, false]],
+  ['y\nyes\n', false, [true, true]],
   ['y\nn\n', false, [true, false]],
   ['', false, [false, false]],
   ['y\n', true, [true, false]],

@@ -45,9 +45,9 @@ async function revokeOnTerminal(context: TestContext, words: readonly string[], 
 
   let printed = '';
   terminal.stdout.setEncoding('utf8').on('data', (text: string) => {
-    const hadAsked = printed.includes('Yes in');
+    const hadAsked = printed.includes('[y/N]');
     printed += text;
-    if (!hadAsked && printed.includes('Yes in')) terminal.stdin.write(answer);
+    if (!hadAsked && printed.includes('[y/N]')) terminal.stdin.write(`${answer}\n`);
   });
   const [code] = await once(terminal, 'close');
   return { code, printed, revocations: api.commands.length };
@@ -63,6 +63,10 @@ test.for([
     printed: expect.stringContaining(`every proxy whose token is named ${name}`),
     revocations: 0,
   });
+});
+
+test('on a terminal, tls revoke does not take an empty answer for a yes', async (context) => {
+  expect(await revokeOnTerminal(context, ['app'], '')).toMatchObject({ code: 1, revocations: 0 });
 });
 
 test('on a terminal, tls revoke cuts off the proxies once the operator agrees', async (context) => {

@@ -4,7 +4,6 @@ import { createInterface, type Interface } from 'node:readline';
 export class Questions {
   readonly #isAgreed: boolean;
   readonly #signal: AbortSignal | undefined;
-  #hasAgreed = false;
   #input: { readonly reader: Interface; readonly lines: AsyncIterator<string> } | null = null;
 
   /** @param signal ends the wait, for a command that handles SIGINT itself */
@@ -22,10 +21,7 @@ export class Questions {
     // End the prompt's line, unless a terminal has already echoed the user's line break.
     if (answer === null || !process.stdin.isTTY) process.stderr.write('\n');
 
-    // A script for a release with one question sends one answer. On a terminal, the end of the input is Ctrl-D.
-    const isScriptOver = answer === null && !process.stdin.isTTY && this.#signal?.aborted !== true;
-    this.#hasAgreed = isScriptOver ? this.#hasAgreed : /^\s*y(es)?\s*$/i.test(answer ?? '');
-    if (this.#hasAgreed) return true;
+    if (/^\s*y(es)?\s*$/i.test(answer ?? '')) return true;
 
     process.stderr.write(`${refusal}${answer === null ? ' To skip the question, add --yes.' : ''}\n`);
     process.exitCode = 1;

@@ -7,9 +7,7 @@ import { tlsViewSchema } from '../../protocol/api/tls-view.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { selectForRevocation } from '../../protocol/tls/issued.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
-import { createSystemClock } from '../../runtime/machine/clock.ts';
-import { isInBackground } from '../../runtime/machine/foreground.ts';
-import { agreesUnlessStopped } from '../common/countdown.ts';
+import { confirm } from '../common/confirm.ts';
 import { parseNonEmpty } from '../common/option-values.ts';
 import { connect } from '../common/scheduler-flags.ts';
 import { addOperationOptions, type OperationFlags, operate, type Result } from '../operations/operation.ts';
@@ -24,14 +22,14 @@ export function registerRevoke(command: Command): void {
     .description('Revoke the certificates of a name')
     .argument('<name>', 'A name, or the serial number of one certificate', parseNonEmpty)
     .option('--proxies', 'Include the proxies whose token has the same name as a client')
-    .option('--yes', 'On a terminal, do not wait 30 seconds before cutting off proxies')
+    .option('--yes', 'On a terminal, do not ask before cutting off proxies')
     .action(revoke);
 }
 
 async function revoke(name: string, flags: RevokeFlags): Promise<void> {
   const client = await connect(flags);
 
-  // Only a terminal is asked, because scripts were written for releases that never asked.
+  // Only a terminal is asked, so that a script which reacts to a leak never leaves a certificate valid.
   const isInteractive = process.stdin.isTTY && process.stderr.isTTY && flags.yes !== true;
   if (isInteractive && !(await confirmCutOff(client, name, flags))) return;
 
@@ -47,7 +45,7 @@ async function revoke(name: string, flags: RevokeFlags): Promise<void> {
   );
 }
 
-/** Resolves with `true` if no proxies are affected, or unless the operator objects. */
+/** Resolves with `true` if no proxies are affected, or if the operator agrees. */
 async function confirmCutOff(client: SchedulerClient, name: string, flags: RevokeFlags): Promise<boolean> {
   const { issued } = await client.read(TLS_PATHS.status, tlsViewSchema);
   const proxies = selectForRevocation(issued, name, flags.proxies === true).find(
@@ -59,12 +57,7 @@ async function confirmCutOff(client: SchedulerClient, name: string, flags: Revok
   const effect = `This cuts off every proxy whose token is named ${printable(proxies.name)}, and all their clients.`;
   process.stderr.write(`${effect}\n`);
 
-  const terminal = { keys: isInBackground() ? null : process.stdin, screen: process.stderr };
-  if (await agreesUnlessStopped('Revoke their certificates?', terminal, createSystemClock())) return true;
-
-  process.stderr.write('Nothing was changed.\n');
-  process.exitCode = 1;
-  return false;
+  return await confirm('Revoke their certificates?', flags);
 }
 
 /** Does not wait for a member that is away. It gets the list as soon as its supervisor answers. */
