@@ -104,15 +104,6 @@ describe('the handling of corrupt data', () => {
     expect(blocked(world).join()).toContain('cannot identify the corrupt member');
   });
 
-  it('does not prevent a rollback of the scheduler for an alarm alone', () => {
-    const world = wholeWorld();
-    raise(world, 'etcd-1');
-    wait(world, 2);
-    expect(JSON.parse(Buffer.from(serializeRecord(world.record)).toString())).toMatchObject({
-      schemaVersion: 5,
-    });
-  });
-
   it('leaves it to the operator to disarm the alarm if all hashes agree', () => {
     const world = wholeWorld();
     raise(world, 'etcd-1');

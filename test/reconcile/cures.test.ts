@@ -199,16 +199,3 @@ test('a member that crashed before the change, and still does, keeps it from no 
   wait(world, 10);
   expect(world.seat('etcd-1').pinned.etcd).toEqual(etcd);
 });
-
-test('a cure or flags allow a rollback of the scheduler to schema 8', () => {
-  const world = sickWorld(ALL, { resources: MORE });
-  const stored = (): object => JSON.parse(new TextDecoder().decode(serializeRecord(world.record)));
-  world.step();
-  expect(stored()).toMatchObject({ schemaVersion: 8, cures: world.record.cures });
-  world.until(() => world.isWhole() && world.record.cures === undefined);
-  expect(stored()).toHaveProperty('schemaVersion', 5);
-  world.spec = { ...world.spec, etcd: { ...world.spec.etcd, flags: '--max-txn-ops=512' } };
-  world.step();
-  expect(stored()).toHaveProperty('schemaVersion', 8);
-  expect(parseRecord(serializeRecord(world.record))).toEqual(world.record);
-});

@@ -21,8 +21,6 @@ const stops = (world: TlsWorld): string[] => world.story.filter((line) => line.s
 const trustedBy = (world: TlsWorld): string[] =>
   [...world.running.values()].map(({ trusted }) => trusted.join());
 const grantsOf = (world: TlsWorld) => [...world.stored.values()].map(({ grant }) => grant);
-const schemaOf = ({ record }: TlsWorld): unknown =>
-  (JSON.parse(Buffer.from(serializeRecord(record)).toString()) as { schemaVersion: unknown }).schemaVersion;
 
 function phasesOf(world: TlsWorld): string[] {
   const snapshot = { record: world.record, observation: null, decision: world.last, uninstalled: false };
@@ -230,7 +228,6 @@ describe('the switch', () => {
 
   it('restarts one member at a time in rounds, and keeps the old scheme until it is closed', () => {
     const world = worldThatIs('open');
-    expect(schemaOf(world)).toBe(5);
     world.setOption(true);
     expect(world.command('close').outcome).toBe('refused');
     world.reach('peers');
@@ -252,7 +249,6 @@ describe('the switch', () => {
     const rounds = ['open', 'clients', 'peers', 'closed', 'peers', 'clients', 'open'];
     expect(world.starts).toEqual(rounds.flatMap((stage) => [stage, stage, stage]));
     expect(world.story.filter((line) => line.startsWith('member-update'))).toHaveLength(6);
-    expect(schemaOf(world)).toBe(5);
     expect(phasesOf(world)).toEqual([]);
   });
 
@@ -386,9 +382,6 @@ describe('the certificate authority', () => {
       expect(world.command(verb, true).outcome).toBe('already');
     world.wait(120);
     expect(world.waits()).toContain('waiting for bob');
-    expect(JSON.parse(Buffer.from(serializeRecord(world.record)).toString())).toMatchObject({
-      schemaVersion: 6,
-    });
     expect(world.command('rotate-ca', true).message).toContain('locked out');
     expect(parseRecord(serializeRecord(world.record))).toEqual(world.record);
     world.reach('closed');
@@ -406,12 +399,12 @@ describe('the certificate authority', () => {
     ]);
   });
 
-  it('is not replaced unasked if it is the operator’s own, which no earlier release may take over', () => {
+  it('is not replaced unasked if it is the operator’s own', () => {
     const world = worldThatIs('closed');
     world.held = world.held.map((one) => ({ ...one, isGiven: true }));
     world.step(0.99 * AUTHORITY_LIFETIME_MS);
     world.reach('closed');
-    expect([trustedBy(world), schemaOf(world)]).toEqual([Array(3).fill('ca-1'), 9]);
+    expect(trustedBy(world)).toEqual(Array(3).fill('ca-1'));
     expect(world.command('rotate-ca', true).outcome).toBe('refused');
     for (const [given, outcome] of [
       [{ id: 'ca-1', notAfterMs: Number.MAX_SAFE_INTEGER }, 'refused'],
@@ -547,6 +540,5 @@ describe('the operator’s authority', () => {
     abandon(world);
     world.wait(60);
     expect(world.waits()).toContain('waiting for bob to get a certificate of the former authority');
-    expect(schemaOf(world)).toBe(10);
   });
 });

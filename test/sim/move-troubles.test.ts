@@ -8,7 +8,6 @@ import { healthOf } from '../../src/framework/api/api-health.ts';
 import type { OldMember } from '../../src/framework/recovery/recovery-ports.ts';
 import type { CutOverRequest } from '../../src/protocol/api/move.ts';
 import { clusterOriginOf } from '../../src/protocol/record/origin.ts';
-import { serializeRecord } from '../../src/protocol/record/stored-record.ts';
 import { REVISION_BUMP } from '../../src/protocol/recovery/jobs.ts';
 import { RECOVERY_SPEC } from '../reconcile/recovery-spec.ts';
 import { alarmsOf, applyToStore } from './model-store.ts';
@@ -90,7 +89,7 @@ function sceneOf({ size = 3, isMoving = true } = {}, answers: Answers = () => ({
 
 describe('the origin of a cluster', () => {
   test('a cluster that began empty reports --move-from, and is still repaired and recovered', async () => {
-    const { world, view, record, awaitCode, awaitHealth, destroy, status } = sceneOf({ isMoving: false });
+    const { world, view, awaitCode, awaitHealth, destroy, status } = sceneOf({ isMoving: false });
     await awaitHealth();
     world.startWith({ moveFrom: OLD_URLS });
     await awaitCode('move-from-differs');
@@ -99,7 +98,6 @@ describe('the origin of a cluster', () => {
     await awaitHealth(2);
     expect(status()).toMatch(/may lack the old cluster’s writes.*this cluster began empty/);
     expect(view().endpointView?.origin).toEqual({ movedFrom: null });
-    expect(JSON.parse(Buffer.from(serializeRecord(record())).toString()).schemaVersion).toBeLessThan(10);
   });
 
   test('outlasts the option, and tells the old cluster from another', async () => {

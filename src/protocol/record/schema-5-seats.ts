@@ -2,7 +2,7 @@ import { SCHEMA_5_LOSSES } from '../released-sentences.ts';
 import type { ClusterRecord } from './cluster-record.ts';
 import { type Seat, unknownOldData } from './seat.ts';
 
-/* Converts the seats from and to schema 5, which has neither `seat.oldData` nor `seat.lost.proof`. */
+/* Converts the seats from schema 5, which has neither `seat.oldData` nor `seat.lost.proof`. */
 
 /** Schema 5 stored no proof that old data was recovered, so a disk that it called `recovered` is examined again. */
 export function seatsFromSchema5(record: ClusterRecord): ClusterRecord {
@@ -21,14 +21,6 @@ export function seatsFromSchema5(record: ClusterRecord): ClusterRecord {
       lost: lost === null || proof === undefined ? lost : { ...lost, proof },
     };
   });
-}
-
-/** Nothing is lost if {@link seatsFromSchema5} turns the result into `record` again. */
-export function seatsToSchema5(record: ClusterRecord): ClusterRecord {
-  return withSeats(record, ({ oldData: _, lost, ...seat }) => ({
-    ...seat,
-    lost: lost === null ? null : { cause: lost.cause, message: lost.message },
-  }));
 }
 
 function withSeats(record: ClusterRecord, change: (seat: Seat) => Seat): ClusterRecord {

@@ -6,10 +6,8 @@ import {
   noRecoveryFields,
   RECORD_SCHEMA_VERSION,
   recordSchema,
-  seatsOf,
 } from './cluster-record.ts';
-import { isMove } from './recovery.ts';
-import { seatsFromSchema5, seatsToSchema5 } from './schema-5-seats.ts';
+import { seatsFromSchema5 } from './schema-5-seats.ts';
 
 /** The maximum size of a serialized cluster record. */
 export const RECORD_BYTES_MAX = 512 * 1024;
@@ -49,13 +47,10 @@ export function parseRecord(bytes: Uint8Array): ClusterRecord {
   return Number(version) > 5 ? parsed.data : seatsFromSchema5(parsed.data);
 }
 
-/**
- * Serializes the record in the oldest schema that can hold it. This allows a rollback as long as no newer
- * feature is in use. Throws a {@link RecordError} if the record is too large.
- */
+/** Throws a {@link RecordError} if the record is too large. */
 export function serializeRecord(record: ClusterRecord): Uint8Array {
   const checked = recordSchema.parse(record);
-  const stored = needsSchema11(checked) ? checked : inSchema10OrOlder(checked);
+  const stored = needsSchema11(checked) ? checked : inSchema10(checked);
   const bytes = new TextEncoder().encode(`${JSON.stringify(stored)}\n`);
   if (bytes.byteLength > RECORD_BYTES_MAX) {
     throw new RecordError(
@@ -66,11 +61,23 @@ export function serializeRecord(record: ClusterRecord): Uint8Array {
   return bytes;
 }
 
+/** Schemas 7 to 10 have only added optional fields. */
+const UPGRADES = [
+  [1, from1],
+  [2, from2],
+  [3, from3],
+  [4, from4],
+  [5, from5],
+  [10, from10],
+] as const;
+
 /** Upgrades a record from an older schema to the current schema. Any other input is returned unchanged. */
 function migrated(json: unknown, version: unknown): unknown {
-  const upgrades = [from1, from2, from3, from4, from5, from6, from7, from8, from9, from10];
-  if (!isObject(json) || typeof version !== 'number' || upgrades[version - 1] === undefined) return json;
-  return upgrades.slice(version - 1).reduce((record, upgrade) => upgrade(record), json);
+  if (!isObject(json) || !Number.isInteger(version) || Number(version) < 1) return json;
+
+  let record = json;
+  for (const [from, upgrade] of UPGRADES) if (Number(version) <= from) record = upgrade(record);
+  return { ...record, schemaVersion: RECORD_SCHEMA_VERSION };
 }
 
 /** Upgrades to schema 2, which adds name tasks, WAL volumes, sandbox storage, regions, attributes and uninstalls. */
@@ -83,7 +90,7 @@ function from1(old: Fields): Fields {
     region: null,
     attributes: {},
   };
-  return { ...withSeats(old, (seat) => ({ ...seat, ...added })), schemaVersion: 2, uninstall: null };
+  return { ...withSeats(old, (seat) => ({ ...seat, ...added })), uninstall: null };
 }
 
 /** Upgrades a record from schema 2 to schema 3, which adds fields for operator commands, updates and archives. */
@@ -91,7 +98,6 @@ function from2(old: Fields): Fields {
   const added = { paused: null };
   return {
     ...withSeats(old, (seat) => ({ ...seat, ...added })),
-    schemaVersion: 3,
     sizeOption: null,
     scaling: null,
     disruption: null,
@@ -108,7 +114,6 @@ function from3(old: Fields): Fields {
   const { epoch } = old;
   return {
     ...old,
-    schemaVersion: 4,
     cancelledUninstall: null,
     epoch: isObject(epoch) ? epochFrom3(epoch) : epoch,
   };
@@ -121,44 +126,24 @@ function epochFrom3(old: Fields): Fields {
 
 /** Upgrades a record from schema 4 to schema 5, which adds the fields for recovering from a lost quorum. */
 function from4(old: Fields): Fields {
-  return { ...old, schemaVersion: 5, ...noRecoveryFields() };
+  return { ...old, ...noRecoveryFields() };
 }
 
 /** Upgrades a record from schema 5 to schema 6, which adds optional fields and drops the outage's `generation`. */
 function from5(old: Fields): Fields {
-  if (!isObject(old['outage'])) return { ...old, schemaVersion: 6 };
+  if (!isObject(old['outage'])) return old;
   const { generation: _, ...outage } = old['outage'];
-  return { ...old, schemaVersion: 6, outage };
-}
-
-/** Upgrades a record from schema 6 to schema 7, which adds optional fields and has room for more certificates. */
-function from6(old: Fields): Fields {
-  return { ...old, schemaVersion: 7 };
-}
-
-/** Upgrades a record from schema 7 to schema 8, which adds optional fields. */
-function from7(old: Fields): Fields {
-  return { ...old, schemaVersion: 8 };
-}
-
-/** Upgrades a record from schema 8 to schema 9, which adds optional fields. */
-function from8(old: Fields): Fields {
-  return { ...old, schemaVersion: 9 };
-}
-
-/** Upgrades a record from schema 9 to schema 10, which adds optional fields. */
-function from9(old: Fields): Fields {
-  return { ...old, schemaVersion: 10 };
+  return { ...old, outage };
 }
 
 /** Upgrades a record from schema 10 to schema 11. Its uninstall has no proof that the last writes are archived. */
 function from10(stored: Fields): Fields {
   const old = withoutStandIn(stored);
   const { uninstall, seats } = old;
-  if (!isObject(uninstall) || uninstall['confirmed'] !== true) return { ...old, schemaVersion: 11 };
+  if (!isObject(uninstall) || uninstall['confirmed'] !== true) return old;
 
   const state = Array.isArray(seats) && seats.length === 0 ? 'stopped' : 'open';
-  return { ...old, schemaVersion: 11, uninstall: { ...uninstall, lastWrites: { state, revision: null } } };
+  return { ...old, uninstall: { ...uninstall, lastWrites: { state, revision: null } } };
 }
 
 /** Up to schema 10, a resize has a timer for a lost member's replacement. */
@@ -169,110 +154,17 @@ function withoutStandIn(old: Fields): Fields {
 }
 
 function needsSchema11(record: ClusterRecord): boolean {
-  // Earlier releases would remove the healthy members whose numbers are beyond the size.
+  // Release 0.9 would remove the healthy members whose numbers are beyond the size.
   if ((record.slots ?? record.scaling?.slots) !== undefined) return true;
-  // Earlier releases would go on with an update that an alarm has stopped.
+  // Release 0.9 would go on with an update that an alarm has stopped.
   if (record.rollout?.step?.alarms !== undefined) return true;
-  // Earlier releases would destroy writes that are not archived.
+  // Release 0.9 would destroy writes that are not archived.
   return record.uninstall?.confirmed === true;
 }
 
-function inSchema10OrOlder(record: ClusterRecord): Fields {
-  const stored = needsSchema10(record) ? { ...record, schemaVersion: 10 } : inSchema9OrOlder(record);
-  return { ...stored, scaling: record.scaling && { ...record.scaling, standInMs: 0 } };
-}
-
-function needsSchema10(record: ClusterRecord): boolean {
-  if ((record.move?.survey ?? record.move?.cutOver?.accepted) !== undefined) return true;
-  // Earlier releases would forget the revocations of an abandoned CA.
-  if (record.tls?.abandoned !== undefined) return true;
-  // Earlier releases would lift the fence.
-  if (record.fencedBy !== undefined) return true;
-  // Earlier releases would destroy an outvoted volume.
-  return seatsOf(record).some(({ oldData = [] }) => oldData.some(({ outvoted }) => outvoted !== undefined));
-}
-
-function inSchema9OrOlder(record: ClusterRecord): Fields {
-  return needsSchema9(record) ? { ...record, schemaVersion: 9 } : inSchema8OrOlder(record);
-}
-
-function needsSchema9(record: ClusterRecord): boolean {
-  const { alarms, refused = {}, trusted } = record.space?.doubt ?? {};
-  // A doubt outlasts its cause, and only an alarm is found again.
-  const hasDoubt = alarms?.length === 0 || Object.keys(refused).length > 0 || trusted !== undefined;
-  // Earlier releases would replace the operator's CA unasked.
-  const hasGivenCa = record.tls?.authorities.some(({ isGiven }) => isGiven) === true;
-  const hasMove = record.move !== undefined || record.recoveries.some(isMove);
-  return hasDoubt || hasGivenCa || hasMove || record.epoch.seatless !== undefined;
-}
-
-function inSchema8OrOlder(whole: ClusterRecord): Fields {
-  // The next scheduler finds an alarm again, and can do without the pause between defragmentations.
-  const record = { ...whole, space: whole.space && { ...whole.space, doubt: undefined } };
-  return needsSchema8(record)
-    ? { ...record, schemaVersion: 8 }
-    : inOlderSchema({ ...record, defragmentNotBeforeMs: undefined });
-}
-
-function needsSchema8(record: ClusterRecord): boolean {
-  const { read, reached, floor } = record.recovery ?? {};
-  return (
-    (record.cures ?? record.memoryKills) !== undefined ||
-    read?.place === 'copy' ||
-    (reached ?? floor) !== undefined ||
-    record.rollout?.target.etcd.flags !== undefined ||
-    record.space?.relief?.forcedBy !== undefined ||
-    seatsOf(record).some(
-      ({ pinned, data }) => pinned.etcd.flags !== undefined || data?.formerHost !== undefined,
-    )
-  );
-}
-
-function inOlderSchema(whole: ClusterRecord): Fields {
-  // A recovery that names no place reads the archive.
-  const record = { ...whole, recovery: whole.recovery && { ...whole.recovery, read: undefined } };
-  return needsSchema6(record)
-    ? { ...record, schemaVersion: needsSchema7(record) ? 7 : 6 }
-    : inSchema5(record);
-}
-
-const SCHEMA_6_ISSUED_MAX = 256;
-
-function needsSchema7({ tls }: ClusterRecord): boolean {
-  if (tls === undefined) return false;
-  return (
-    tls.change?.locksOut === true || tls.archivedAtMs !== undefined || tls.issued.length > SCHEMA_6_ISSUED_MAX
-  );
-}
-
-/** Whether the record holds something that schema 5 has no room for, and that a scheduler cannot find out again. */
-function needsSchema6(record: ClusterRecord): boolean {
-  const { epoch, seats, outage, recovery, recoveries } = record;
-  // Parsing puts the properties in the schema's order, so the JSON strings can be compared.
-  const readBack = recordSchema.parse(seatsFromSchema5(seatsToSchema5(record)));
-  return (
-    record.tls !== undefined ||
-    JSON.stringify(readBack) !== JSON.stringify(record) ||
-    record.drill !== undefined ||
-    recovery?.builder?.earlierEpoch !== undefined ||
-    (epoch.voters ?? []).some((voter) => seats.every(({ id }) => id !== voter)) ||
-    Object.values(outage?.stopped ?? {}).some(({ kind }) => kind !== 'leaderless') ||
-    outage?.vouched.some(({ despiteMesos }) => despiteMesos) === true ||
-    recoveries.some(
-      ({ result, lateDisks }) =>
-        result?.estimateMs !== undefined || lateDisks.some(({ quorumAtMs }) => quorumAtMs !== undefined),
-    )
-  );
-}
-
-function inSchema5(record: ClusterRecord): Fields {
-  const { epoch, outage } = record;
-  return {
-    ...seatsToSchema5(record),
-    schemaVersion: 5,
-    epoch: { ...epoch, voters: undefined },
-    outage: outage && { ...outage, stopped: undefined, generation: record.generation },
-  };
+/** Release 0.9 reads this, and requires `standInMs`. */
+function inSchema10(record: ClusterRecord): Fields {
+  return { ...record, schemaVersion: 10, scaling: record.scaling && { ...record.scaling, standInMs: 0 } };
 }
 
 type Fields = Readonly<Record<string, unknown>>;

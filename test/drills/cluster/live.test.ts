@@ -1,8 +1,6 @@
 import { expect, test } from 'vitest';
 import { LIVE_DRILLS } from '../../../src/protocol/live-drill.ts';
-import { PREVIOUS, releasedProgram } from '../../compatibility/released-program.ts';
 import { expectSameMembers, PHASE_MS_MAX, type SettledCluster } from '../../production/trial.ts';
-import { startRecoveryTrial } from '../../recovery/trial.ts';
 import { until } from '../../wait.ts';
 import { type DrillCommand, expectRefusal, startDrill } from './drill-process.ts';
 import { type RealCluster, startRealCluster } from './real-cluster.ts';
@@ -74,24 +72,6 @@ test('every live drill passes, and loses no other client’s write', async (cont
   expect((await cluster.history()).map(({ id }) => id)).toEqual(reports.map(({ id }) => id));
   const metrics = await (await fetch(`${cluster.apiUrl}/v1/metrics/prometheus`)).text();
   expect(metrics).toContain('etcd_mesos_drill_failed{drill="kill-leader",place="live"} 0');
-});
-
-test('an open cluster can go back a release after a live drill', async (context) => {
-  const trial = await startRecoveryTrial(context, { isOpen: true });
-  trial.start(ALLOWED, '--api-token-file', trial.tokenFile);
-  const before = await trial.settled('three members');
-  await trial.members();
-  await startDrill([
-    'kill-follower',
-    ...LIVE,
-    `--scheduler=${trial.apiUrl}`,
-    `--token-file=${trial.tokenFile}`,
-  ]).reports(0);
-  await trial.settled('the drill to be wound up', ({ drill }) => drill === undefined);
-  await trial.scheduler().stop();
-  trial.startBuilt(await releasedProgram(context, PREVIOUS));
-  await trial.members();
-  expectSameMembers(before, await trial.settled('the same members'));
 });
 
 test('an aborted drill takes its replacement back', async (context) => {

@@ -71,26 +71,27 @@ describe('a stored record', () => {
     expect(parseRecord(bytesOf(asSchema2()))).toEqual(record({ seats: [seat()] }));
   });
 
-  it('is written in the previous release’s schema, unless that would lose evidence', () => {
-    const withVoters = (...voters: string[]) =>
-      record({ seats: [seat()], epoch: { ...record().epoch, voters } });
-    const stored = JSON.parse(new TextDecoder().decode(serializeRecord(withVoters(seat().id))));
-    expect(stored).toEqual({ ...record({ seats: [seat()] }), schemaVersion: 5 });
-    const withoutSeat = withVoters(seat().id, 'a1');
-    expect(parseRecord(serializeRecord(withoutSeat))).toEqual(withoutSeat);
+  it('is written in schema 10, which release 0.9 reads, and loses no field', () => {
+    const written = record({
+      seats: [seat()],
+      epoch: { ...record().epoch, voters: [seat().id] },
+      outage: { ...OUTAGE, stopped: { a: { kind: 'leaderless', atMs: 2 } } },
+      defragmentNotBeforeMs: 7,
+    });
+    const bytes = serializeRecord(written);
+
+    expect(JSON.parse(new TextDecoder().decode(bytes))).toEqual({ ...written, schemaVersion: 10 });
+    expect(parseRecord(bytes)).toEqual(written);
   });
 
-  it('has an outage in the previous release’s form until a member is known to have stopped for good', () => {
-    const during = (kind: 'leaderless' | 'off') =>
-      record({ outage: { ...OUTAGE, stopped: { a: { kind, atMs: 2 } } } });
-    const bytes = serializeRecord(during('leaderless'));
-    expect(JSON.parse(new TextDecoder().decode(bytes))).toEqual({
-      ...record(),
-      schemaVersion: 5,
-      outage: { ...OUTAGE, generation: record().generation },
-    });
-    expect(parseRecord(bytes)).toEqual(record({ outage: OUTAGE }));
-    expect(parseRecord(serializeRecord(during('off')))).toEqual(during('off'));
+  it('with schema 5 loses the generation of its outage', () => {
+    const stored = { ...record(), schemaVersion: 5, outage: { ...OUTAGE, generation: 3 } };
+    expect(parseRecord(bytesOf(stored))).toEqual(record({ outage: OUTAGE }));
+  });
+
+  it.each([6, 7, 8, 9])('with schema %i is read as it is', (schemaVersion) => {
+    const written = record({ seats: [seat()] });
+    expect(parseRecord(bytesOf({ ...written, schemaVersion }))).toEqual(written);
   });
 
   it('remembers the kept old data of an adopted cluster, which has no recovery reports', () => {
@@ -110,6 +111,7 @@ describe('a stored record', () => {
     ['a list instead of an object', []],
     ['seats that are not a list', { ...asSchema1(), seats: 7 }],
     ['a leaving seat that is not an object', { ...asSchema1(), leaving: [3] }],
+    ['schema 0', { ...record(), schemaVersion: 0 }],
     ['an unknown field', { ...asSchema1(), uninstalling: true }],
   ])('with %s is rejected', (_what, value) => {
     expect(() => parseRecord(bytesOf(value))).toThrow(expect.objectContaining({ code: 'corrupt' }));

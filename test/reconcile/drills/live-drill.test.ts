@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { NOT_MEASURED } from '../../../src/protocol/api/drill-report.ts';
 import { LIVE_DRILLS, type LiveDrillName } from '../../../src/protocol/live-drill.ts';
-import { serializeRecord } from '../../../src/protocol/record/stored-record.ts';
 import { createChance } from '../../sim/prng.ts';
 import { DRILL_ID, DrillWorld } from './drill-world.ts';
 
@@ -19,9 +18,6 @@ async function struck(name: LiveDrillName, world = new DrillWorld()): Promise<Dr
   expect(world.break(VICTIMS[name]).outcome).toBe('done');
   return world;
 }
-
-const schemaOf = ({ record }: DrillWorld): unknown =>
-  (JSON.parse(new TextDecoder().decode(serializeRecord(record))) as { schemaVersion: unknown }).schemaVersion;
 
 async function expectEnded(world: DrillWorld, outcome: string, reason: string): Promise<void> {
   expect(world.record).not.toHaveProperty('drill');
@@ -109,11 +105,10 @@ describe('a live drill', () => {
     ['kill-leader', ['etcd of etcd-0']],
     ['kill-supervisor', ['supervisor of etcd-1']],
     ['replace-member', []],
-  ] as const)('%s breaks one member, and leaves a record that 0.2 reads', async (name, kills) => {
+  ] as const)('%s breaks one member, and leaves no trace in the record', async (name, kills) => {
     const world = await struck(name);
     const seat = world.record.drill?.victim?.seat;
     await world.run(1_000);
-    expect(schemaOf(world)).toBe(6);
     world.restartEtcds();
     await world.run(8_000);
     expect(world.kills).toEqual(kills);
@@ -124,7 +119,6 @@ describe('a live drill', () => {
     await world.keeper.report({ ...NOT_MEASURED, ...about, outcome: 'passed', problems: [] });
     await world.run(500);
     expect(world.record).not.toHaveProperty('drill');
-    expect(schemaOf(world)).toBe(5);
     expect(await world.keeper.history()).toMatchObject([{ outcome: 'passed', problems: [] }]);
   });
 

@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest';
 import { describeOutcome } from '../../../src/assessment/recovery-status.ts';
-import { serializeRecord } from '../../../src/protocol/record/stored-record.ts';
 import { bestPlace, isForeignEpoch } from '../../../src/reconcile/places/best-place.ts';
 import { objectionToDroppingSpool } from '../../../src/reconcile/places/last-copies.ts';
 import {
@@ -91,12 +90,11 @@ describe('after the loss of all members', () => {
     return world;
   }
 
-  test('the record keeps the choice of the copy, in a form that 0.4 refuses', () => {
+  test('the record keeps the choice of the copy', () => {
     const world = approved(50, 100);
     world.until(() => world.record.recovery?.builder != null);
     world.restartScheduler(1_000);
     expect(world.record.recovery?.read).toMatchObject({ place: 'copy', revision: '100' });
-    expect(Buffer.from(serializeRecord(world.record)).toString()).toContain('"schemaVersion":8');
     world.untilEpoch(2);
     expect(world.report?.result?.file.revision).toBe('100');
   });

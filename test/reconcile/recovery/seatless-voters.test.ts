@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest';
 import { unreachableHostsOf } from '../../../src/assessment/outage-status.ts';
-import { serializeRecord } from '../../../src/protocol/record/stored-record.ts';
 import { RecoveryWorld } from './recovery-world.ts';
 
 const ANY_LOSS = { maxLossMs: 3_600_000 };
@@ -18,8 +17,6 @@ function addByHand(world: RecoveryWorld, count: number, isLearner = false): read
 
 const toConfirm = ({ last }: RecoveryWorld): readonly string[] =>
   unreachableHostsOf(last?.outlook ?? expect.unreachable());
-const schemaOf = ({ record }: RecoveryWorld): number =>
-  JSON.parse(Buffer.from(serializeRecord(record)).toString()).schemaVersion;
 
 describe('voters without a seat', () => {
   test.for([
@@ -34,7 +31,7 @@ describe('voters without a seat', () => {
     world.loseAgents(...lost);
     world.restartScheduler(1_000);
     world.run(120_000);
-    expect([world.last?.outlook?.state, toConfirm(world), schemaOf(world)]).toEqual(['asking', hostsOff, 9]);
+    expect([world.last?.outlook?.state, toConfirm(world)]).toEqual(['asking', hostsOff]);
     expect(world.approve({ hostsOff: hostsOff.slice(1) })).toMatchObject({
       outcome: 'refused',
       message: expect.stringContaining('other-0 on other-0.example:2380 may still be running'),
@@ -46,7 +43,6 @@ describe('voters without a seat', () => {
       boundMs: expect.toSatisfy((boundMs) => (boundMs ?? Infinity) >= 120_000),
     });
     expect(world.report?.reason).toContain('confirmed as off by an operator: other-0 on');
-    expect(schemaOf(world)).toBeLessThan(9);
   });
 
   test('are remembered if only a member without a quorum has listed them', () => {
