@@ -1,3 +1,5 @@
+import { closePipes } from './text-file.ts';
+
 const GRACE_MS = 3_000;
 
 function hasPendingFiles(): boolean {
@@ -9,6 +11,8 @@ function hasPendingFiles(): boolean {
  * mount, because it waits for that thread. A signal would lose the exit code, so a new program takes over the process.
  */
 export function endDespiteHungFiles(): void {
+  closePipes();
+
   process.once('exit', (code) => {
     if (hasPendingFiles())
       process.execve?.(process.execPath, ['node', '--eval', `process.exit(${code})`], {});

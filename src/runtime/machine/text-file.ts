@@ -10,6 +10,8 @@ const FILE_BYTES_MAX = 1024 ** 2;
 /** The time for reading a pipe, as in `--config <(jq …)`. */
 const PIPE_MS_MAX = 30_000;
 
+const openPipes = new Set<Socket>();
+
 /** Reads a user's text file. Rejects with an {@link OperatorError}, a `TextError` or a system error. */
 export async function readTextFile(path: string, signal?: AbortSignal): Promise<string> {
   return decodeText(await readSmallFile(path, signal), path);
@@ -66,9 +68,16 @@ async function readPipe(fd: number, path: string, signal: AbortSignal | undefine
     pipe.destroy(new OperatorError(message, { hint: 'Use a file.', exitCode: 2 }));
   }, PIPE_MS_MAX);
 
+  openPipes.add(pipe);
   try {
     return await readSmallStream(pipe, path);
   } finally {
     clearTimeout(timer);
+    openPipes.delete(pipe);
   }
+}
+
+/** Makes every read of a pipe reject, so that the process can exit. */
+export function closePipes(): void {
+  for (const pipe of openPipes) pipe.destroy();
 }

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { readTextFile } from '../../../src/runtime/machine/text-file.ts';
+import { closePipes, readTextFile } from '../../../src/runtime/machine/text-file.ts';
 
 let directory = '';
 beforeAll(() => {
@@ -45,6 +45,16 @@ describe('a file passed as an option', () => {
 
     vi.runAllTimers();
     await expect(reading).rejects.toThrow('is a pipe that was not written and closed within 30 s');
+  });
+
+  it('is given up when the program ends, if it is a pipe without a writer', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    const reading = readTextFile(createPipe('left'));
+    await vi.waitUntil(() => vi.getTimerCount() > 0, { timeout: 20_000, interval: 10 });
+
+    closePipes();
+    await expect(reading).rejects.toThrow('Premature close');
+    expect(vi.getTimerCount()).toBe(0);
   });
 
   it('is rejected if it is a pipe that never ends', async () => {
