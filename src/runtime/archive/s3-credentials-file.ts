@@ -72,7 +72,7 @@ export async function readNamedServer(file: string): Promise<NamedServer> {
 
 function settingIn(profile: string, namePattern: string): string | undefined {
   const setting = new RegExp(`^\\s*${COMMAND}?(?:aws_)?${namePattern}[ \\t]*=(?<rest>.*)$`, 'im');
-  const [, single, double, bare] = VALUE.exec(setting.exec(profile)?.groups?.['rest'] ?? '') ?? [];
+  const [, single, double, bare] = VALUE.exec(setting.exec(profile)?.groups?.['rest']?.trim() ?? '') ?? [];
   return (single ?? double ?? bare) || undefined;
 }
 

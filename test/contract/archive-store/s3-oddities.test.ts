@@ -11,7 +11,8 @@ import { partsOf, readWhole } from '../../../src/backup/store/store-port.ts';
 import { resolveOptions } from '../../../src/protocol/options/option-sources.ts';
 import { objectionToFirstStart } from '../../../src/reconcile/places/without-record.ts';
 import { openS3ArchiveStore, type S3ArchiveStore } from '../../../src/runtime/archive/s3-archive-store.ts';
-import { IDLE_MS_MAX, type S3Credentials } from '../../../src/runtime/archive/s3-client.ts';
+import { IDLE_MS_MAX, type S3Location } from '../../../src/runtime/archive/s3-client.ts';
+import { readCredentialsFile } from '../../../src/runtime/archive/s3-credentials-file.ts';
 import { archiveAccessOf } from '../../../src/runtime/archive/scheduler-archive.ts';
 import { record } from '../../framework/fixtures.ts';
 import { clock } from '../../wait.ts';
@@ -174,7 +175,7 @@ async function open(
     readonly readOnly?: boolean;
     readonly idleMsMax?: number;
     readonly partBytes?: number;
-    readonly credentials?: S3Credentials | null;
+    readonly credentials?: S3Location['credentials'];
   } = {},
 ): Promise<S3ArchiveStore> {
   const { credentials = { accessKeyId: 'test', secretAccessKey: 'secret' }, ...more } = options;
@@ -420,42 +421,46 @@ test.for([
   expect(requests.filter(({ headers }) => headers.authorization?.includes('/us-east-1/'))).toHaveLength(1);
 });
 
-test('the credentials file is read again when the credentials expire', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-credentials-'));
-  const file = join(directory, 'credentials');
-  const write = async (token: string): Promise<void> => {
-    const lines = [
-      '[default]',
-      'aws_access_key_id = a',
-      'aws_secret_access_key = b',
-      `aws_session_token = ${token}`,
-    ];
-    await writeFile(file, lines.join('\n'));
-  };
-  for (const name of ['AWS_PROFILE', 'AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'])
-    vi.stubEnv(name, undefined);
-  vi.stubEnv('AWS_SHARED_CREDENTIALS_FILE', file);
-  vi.stubEnv('AWS_CONFIG_FILE', '/nowhere');
-  try {
-    await write('first');
-    const opened = await open({ credentials: null });
-    quirk = ({ method, headers }, response) => {
-      if (headers['x-amz-security-token'] === 'second') return false;
-      // A HEAD response has no body, so it cannot include the error code.
-      if (method === 'HEAD') response.writeHead(400).end();
-      else reject(response, 400, 'ExpiredToken');
-      return true;
+test.for(['AWS_SHARED_CREDENTIALS_FILE', 'an option'])(
+  'the credentials file in %s is read again when the credentials expire',
+  async (source) => {
+    const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-credentials-'));
+    const file = join(directory, 'credentials');
+    const write = async (token: string): Promise<void> => {
+      const lines = [
+        '[default]',
+        'aws_access_key_id = a',
+        'aws_secret_access_key = b',
+        `aws_session_token = ${token}`,
+      ];
+      await writeFile(file, lines.join('\n'));
     };
-    await expect(opened.put('a', Buffer.from('x'), put)).rejects.toMatchObject({ code: 'denied' });
-    await write('second');
-    expect(await opened.head('a', never)).toBeNull();
-    await opened.put('a', Buffer.from('x'), put);
-    expect(objects.size).toBe(1);
-  } finally {
-    vi.unstubAllEnvs();
-    await rm(directory, { recursive: true });
-  }
-});
+    for (const name of ['AWS_PROFILE', 'AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'])
+      vi.stubEnv(name, undefined);
+    const isOption = source === 'an option';
+    vi.stubEnv('AWS_SHARED_CREDENTIALS_FILE', isOption ? '/nowhere' : file);
+    vi.stubEnv('AWS_CONFIG_FILE', '/nowhere');
+    try {
+      await write('first');
+      const opened = await open({ credentials: isOption ? () => readCredentialsFile(file) : null });
+      quirk = ({ method, headers }, response) => {
+        if (headers['x-amz-security-token'] === 'second') return false;
+        // A HEAD response has no body, so it cannot include the error code.
+        if (method === 'HEAD') response.writeHead(400).end();
+        else reject(response, 400, 'ExpiredToken');
+        return true;
+      };
+      await expect(opened.put('a', Buffer.from('x'), put)).rejects.toMatchObject({ code: 'denied' });
+      await write('second');
+      expect(await opened.head('a', never)).toBeNull();
+      await opened.put('a', Buffer.from('x'), put);
+      expect(objects.size).toBe(1);
+    } finally {
+      vi.unstubAllEnvs();
+      await rm(directory, { recursive: true });
+    }
+  },
+);
 
 const KEYS = ['a', 'b', 'c'];
 const keysIn = async (bucket: S3ArchiveStore, after = ''): Promise<string[]> =>

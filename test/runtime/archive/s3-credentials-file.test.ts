@@ -57,6 +57,7 @@ test.for([
 test.for([
   `[a]\r\nregion = north\r\n${ID}endpoint_url = http://127.0.0.1:1 # ours\r\n[b]\nregion = south`,
   `[b]\nregion = south\n[a]\n${ID}region=north\ns3 =\n  endpoint_url = http://127.0.0.1:1`,
+  `[a]\n${ID}region = north \nendpoint_url = "http://127.0.0.1:1"\t\n`,
   'export AWS_ACCESS_KEY_ID=id\nexport AWS_DEFAULT_REGION="north"\nAWS_ENDPOINT_URL_S3=http://127.0.0.1:1',
 ])('finds the server that belongs to the key in %j', async (text) => {
   expect(await readNamedServer(fileWith(text))).toEqual({ endpoint: 'http://127.0.0.1:1', region: 'north' });
