@@ -14,6 +14,8 @@ export interface CommandEntry {
   readonly summary: string;
   /** Marks a long-running command that logs to stdout. Such a command survives a failure to write a log line. */
   readonly isService?: true;
+  /** Marks a command that only our own programs run. The help and the manual leave it out. */
+  readonly isInternal?: true;
   readonly load: () => Promise<CommandModule>;
 }
 
@@ -171,12 +173,14 @@ export const COMMANDS: readonly CommandEntry[] = [
     name: 'run-member',
     summary: 'Supervise one etcd process; the scheduler starts this in a Mesos task',
     isService: true,
+    isInternal: true,
     load: () => import('./run-member.ts'),
   },
   {
     name: 'control-plane',
     summary: 'Claim a prefix, or keep the first node; the package kubernetes runs this in its task',
     isService: true,
+    isInternal: true,
     load: () => import('./control-plane.ts'),
   },
   {

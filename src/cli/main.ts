@@ -58,7 +58,10 @@ async function main(args: readonly string[]): Promise<void> {
   if (isDcos) (await import('./dcos/subcommand.ts')).becomeSubcommand(program, entries, typed);
   const loaded = await entries.find(({ name }) => name === typed)?.load();
   for (const entry of entries) {
-    const command = program.command(entry.name).description(entry.summary).helpGroup(groupOf(entry.name));
+    const command = program
+      .command(entry.name, { hidden: entry.isInternal === true })
+      .description(entry.summary)
+      .helpGroup(groupOf(entry.name));
     if (entry.name === typed) loaded?.register(command);
     acceptDirectory(command);
   }

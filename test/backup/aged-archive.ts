@@ -7,11 +7,10 @@ import { putFull } from '../../src/backup/log/full.ts';
 import { newSegmentHeader } from '../../src/backup/log/log-segments.ts';
 import { type ArchiveStore, partsOf } from '../../src/backup/store/store-port.ts';
 import { Packer } from '../../src/backup/upkeep/packer.ts';
-import { clock } from '../wait.ts';
 import { eventsOf } from './backend/history-model.ts';
 import { CountingBucket } from './counting-bucket.ts';
 import { puts, snapshotOf } from './recovery/model-archive.ts';
-import { never, sampleArchive, sampleWriter } from './sample-log.ts';
+import { fixedClock, never, sampleArchive, sampleWriter } from './sample-log.ts';
 
 export const DAY_SEGMENTS = 86_400;
 
@@ -59,7 +58,7 @@ export async function fullAt(place: Place, revision: number, atMs = 1000 * revis
     reason: 'test',
     madeFrom: null,
   };
-  const author = { ...place, generation: 1, clock: { ...clock, wallMs: () => atMs } };
+  const author = { ...place, generation: 1, clock: { ...fixedClock, wallMs: () => atMs } };
   return (await putFull(author, { data, about }, never)).name;
 }
 
@@ -89,8 +88,8 @@ export async function agedArchive({
 }
 
 function addOldLog(bucket: CountingBucket, place: Place, count: number, isPacked: boolean): void {
-  const author = { ...place, generation: 1, writer: 'w1', clock };
   const common = { gap: null, base: 0n, lineage: lineageOf(place.archive, place.epoch) };
+  const author = { ...place, generation: 1, writer: 'w1', clock: fixedClock };
   const segment = (sequence: number): Buffer => {
     const previous = { sequence: sequence - 1, hash: place.epoch.hash, lastRevision: BigInt(sequence - 1) };
     const encoder = createSegmentEncoder(newSegmentHeader(author, { ...common, sequence, previous }));

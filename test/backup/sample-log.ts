@@ -7,10 +7,18 @@ import { type Archive, beginEpoch, type Epoch, openArchive } from '../../src/bac
 import { readLog } from '../../src/backup/log/log-reader.ts';
 import { LogWriter } from '../../src/backup/log/log-writer.ts';
 import type { ArchiveStore } from '../../src/backup/store/store-port.ts';
+import type { Clock, Ids } from '../../src/base/ports.ts';
 import { encodeFields } from '../../src/etcd/protobuf.ts';
+import { createChance } from '../sim/prng.ts';
 import { clock as systemClock } from '../wait.ts';
 
 export const never = new AbortController().signal;
+
+/** Its time of day stands still, so that a fixture has the same bytes in every run. Its timers are real. */
+export const fixedClock: Clock = { ...systemClock, wallMs: () => Date.UTC(2026, 0, 1) };
+
+/** The same sequence of IDs in every run. */
+export const fixedIds: Ids = createChance(1).ids('fixtures');
 
 /** Generates one to three deterministic events for a revision: puts (some with a lease) or deletes. */
 export function sampleRevision(revision: bigint): RevisionEvents {
@@ -77,7 +85,7 @@ export async function sampleArchive(
 export async function sampleWriter(
   { archive, epoch }: { archive: Archive; epoch: Epoch },
   generation: number,
-  { writer = `w${generation}`, segmentBytesMax = 5_000, segmentAgeMsMax = 1e9, clock = systemClock } = {},
+  { writer = `w${generation}`, segmentBytesMax = 5_000, segmentAgeMsMax = 1e9, clock = fixedClock } = {},
 ) {
   const limits = { segmentBytesMax, segmentAgeMsMax };
   return await LogWriter.open({ archive, epoch, generation, writer, clock, ...limits }, never);
@@ -85,7 +93,7 @@ export async function sampleWriter(
 
 /** Creates a queue that has no spool. */
 export const sampleQueue = ({ batchBytesMax = 1e9 } = {}): LogQueue =>
-  new LogQueue({ bytesMax: 1e9, batchBytesMax, clock: systemClock, spooling: null });
+  new LogQueue({ bytesMax: 1e9, batchBytesMax, clock: fixedClock, spooling: null });
 
 /** Reads the entire log. */
 export async function contentOf({ archive, epoch }: { archive: Archive; epoch: Epoch }, from?: bigint) {

@@ -22,8 +22,8 @@ export async function allCommands(): Promise<ReadonlyMap<string, Command>> {
 /** The program with all its commands loaded, and with their `--config`. It throws where it would exit. */
 export async function loadProgram(): Promise<Command> {
   const program = new WrappedCommand('etcd-mesos').exitOverride();
-  for (const { name, summary, load } of COMMANDS) {
-    const command = program.command(name).description(summary);
+  for (const { name, summary, isInternal, load } of COMMANDS) {
+    const command = program.command(name, { hidden: isInternal === true }).description(summary);
     (await load()).register(command);
     acceptDirectory(command);
   }

@@ -98,9 +98,7 @@ async function parsed(line: string, config: string | null = directory) {
 const each = (lines: readonly string[], taken: object) => lines.map((line) => [line, taken] as const);
 const TAKEN = new Map([
   ...each(
-    ['list', 'show', 'verify', 'synthesize', 'pin', 'unpin', 'prune', 'log', 'get', 'diff'].map(
-      (name) => `backup ${name}`,
-    ),
+    ['list', 'show', 'verify', 'pin', 'unpin', 'prune', 'log', 'get', 'diff'].map((name) => `backup ${name}`),
     ARCHIVE,
   ),
   ...each(['restore', 'drill run --no-scheduler'], ARCHIVE),

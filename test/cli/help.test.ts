@@ -140,3 +140,13 @@ describe('the examples', () => {
     );
   });
 });
+
+test('leaves out the commands that only our own programs run', async () => {
+  const listed = [helpOf(await loadProgram()), helpFor('local')].flatMap((help) =>
+    [...groupsIn(help).values()].flat(),
+  );
+
+  expect(listed).toEqual(expect.arrayContaining(['scheduler', 'up']));
+  for (const name of ['run-member', 'control-plane', 'master', 'agent', 'executor', 'reaper', 'sweeper'])
+    expect(listed).not.toContain(name);
+});

@@ -1,6 +1,10 @@
 import { globSync, readFileSync, rmSync } from 'node:fs';
 import { expect, type TestContext, test } from 'vitest';
+import { synthesizeFull } from '../../src/backup/upkeep/synthesis.ts';
 import type { RestoreOutcome } from '../../src/runtime/restore/run-restore.ts';
+import { createMemoryWorkDirectory } from '../backup/memory-work-directory.ts';
+import { never } from '../backup/sample-log.ts';
+import { clock } from '../wait.ts';
 import { pinEnd, TwoLocations, timeOf } from './two-locations.ts';
 
 /** Epoch 1 ends at revision 30, which is synthesized today and pinned. Epoch 2 ends at revision 20. */
@@ -8,8 +12,9 @@ async function createEmptied(context: TestContext): Promise<TwoLocations> {
   const site = new TwoLocations(context, 'follower', { 'archive-copy': '', 'archive-copy-key-file': '' });
   const ended = await site.write('first', 30);
 
-  const { stdout } = await site.run('backup', 'synthesize', '--json');
-  await pinEnd(ended, (JSON.parse(stdout) as { full: { name: string } }).full.name);
+  const work = createMemoryWorkDirectory();
+  const full = await synthesizeFull({ archive: ended.archive, epoch: 1, work, clock, signal: never });
+  await pinEnd(ended, full.name);
 
   await site.write('first', 20, { epoch: 2 });
   return site;

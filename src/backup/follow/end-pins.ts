@@ -110,10 +110,9 @@ async function buildLastFull(
   if (revisionOf(newest) === last.to && !isContinued) return newest;
 
   const target: RestoreTarget = isContinued ? { kind: 'head' } : { kind: 'revision', revision: last.to };
-  const { full } = await withScratch(newest.document.sizeBytes, (work) =>
+  return await withScratch(newest.document.sizeBytes, (work) =>
     synthesizeFull({ archive, epoch, target, work, clock, signal }),
   );
-  return full;
 }
 
 /** One change does it, so that no reader finds the epoch without its pin. */

@@ -9,14 +9,7 @@ import type { RestoreReport } from '../restore/restore-report.ts';
 import type { RestoreTarget } from '../restore/restore-target.ts';
 import { restoreBySplice } from '../restore/splice-restore.ts';
 
-/** A full backup that was built from the archive alone, without contacting a member. */
-export interface Synthesis {
-  readonly full: Full;
-  /** The report from building the backup, or `null` if the latest full backup was already up to date. */
-  readonly report: RestoreReport | null;
-}
-
-export interface SynthesisOptions extends Pick<RestoreOptions, 'archive' | 'work' | 'onProgress' | 'signal'> {
+interface SynthesisOptions extends Pick<RestoreOptions, 'archive' | 'work' | 'signal'> {
   /** `null` selects the latest epoch. */
   readonly epoch: number | null;
   /** Default: the epoch's last revision. */
@@ -29,23 +22,22 @@ export interface SynthesisOptions extends Pick<RestoreOptions, 'archive' | 'work
  * verified against the hashes that the members reported. The call is idempotent and is safe while the archiver is
  * running. Rejects with the same errors as a restore.
  */
-export async function synthesizeFull(options: SynthesisOptions): Promise<Synthesis> {
+export async function synthesizeFull(options: SynthesisOptions): Promise<Full> {
   const { archive, clock, signal, epoch, target = { kind: 'head' } } = options;
   const plan = await planRestore(archive, target, { epoch, nowMs: clock.wallMs(), signal });
   const present = plan.fulls.find((full) => revisionOf(full) === plan.revision);
-  if (present !== undefined) return { full: present, report: null };
+  if (present !== undefined) return present;
   const { file, report } = await restoreBySplice({ ...options, plan });
   try {
     const source = await sourceOf(report, plan);
     const { memberId, etcdVersion, generation } = source.document;
     const about = { memberId, etcdVersion, revisionAtLeast: report.revision, madeFrom: source.name };
     const reason = describeSynthesis(source.name, plan.atMs);
-    const full = await putFull(
+    return await putFull(
       { archive, epoch: plan.ancestry.epoch, generation, clock },
       { data: readWholeFile(file), about: { ...about, reason } },
       signal,
     );
-    return { full, report };
   } finally {
     await file.remove();
   }

@@ -9,7 +9,7 @@ import { dcosMode } from '../common/dcos-mode.ts';
 import { parsePath } from '../common/option-values.ts';
 import { printResult } from '../common/output.ts';
 import { registerHistory } from '../history/history.ts';
-import { type ArchiveFlags, addArchiveOptions, parseEpoch, WORK_DIR } from './archive-flags.ts';
+import { type ArchiveFlags, addArchiveOptions, WORK_DIR } from './archive-flags.ts';
 import { registerCopy } from './backup-copy.ts';
 import { registerFollow } from './backup-follow.ts';
 import type { ListFlags } from './backup-list.ts';
@@ -53,40 +53,9 @@ export function register(command: Command): void {
     .action(verify);
 
   command.commandsGroup('Maintain the archive:');
-  addArchiveOptions(command.command('synthesize'))
-    .description('Build a new full backup offline from the latest full backup and the log')
-    .option('--epoch <number>', 'Epoch to back up; default: the newest', parseEpoch)
-    .option('--work-dir <directory>', WORK_DIR, parsePath)
-    .action(synthesize);
   registerPins(command);
   registerPrune(command);
   registerCopy(command);
-}
-
-interface SynthesizeFlags extends ArchiveFlags {
-  readonly epoch?: number;
-  readonly workDir?: string;
-}
-
-async function synthesize(flags: SynthesizeFlags): Promise<void> {
-  const [{ openArchiveToChange, synthesizeWithin }, { renderSynthesis }, { interruptible }] =
-    await Promise.all([
-      import('../../runtime/archive/archive-place.ts'),
-      import('./restore-table.ts'),
-      import('../../runtime/restore/interruptible.ts'),
-    ]);
-  const progress = progressOn(process.stderr, { isWanted: flags.json !== true });
-  const { epoch = null, workDir: within = null } = flags;
-  try {
-    const synthesis = await interruptible(async (signal) => {
-      const archive = await openArchiveToChange(flags, { readOnly: false }, signal);
-      return await synthesizeWithin(archive, { epoch, within, onProgress: progress.step, signal });
-    });
-    progress.end();
-    printResult(flags, synthesis, (paint) => renderSynthesis(synthesis, paint));
-  } finally {
-    progress.end();
-  }
 }
 
 interface VerifyFlags extends ArchiveFlags {

@@ -1,7 +1,6 @@
 import { againstWhat } from '../../assessment/evidence.ts';
 import { disagreementText } from '../../backup/restore/restore-proofs.ts';
 import { distanceText, writtenText } from '../../backup/restore/restore-timing.ts';
-import type { Synthesis } from '../../backup/upkeep/synthesis.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { PlacesOutcome } from '../../runtime/restore/restore-from-places.ts';
@@ -84,20 +83,6 @@ function followerLines({ takeOverEpoch }: PlacesOutcome): readonly Line[] {
 function tokenLines({ clusterToken }: RestoreOutcome): readonly Line[] {
   if (clusterToken === undefined) return [];
   return [['token', `${clusterToken}: only members with this same cluster token can form the cluster`]];
-}
-
-/** The output of `etcd-mesos backup synthesize`. */
-export function renderSynthesis(synthesis: Synthesis, paint: Paint): string {
-  const { full, report } = printableAll(synthesis);
-  const { revision, sizeBytes, madeFrom } = full.document;
-  if (report === null) {
-    return linesOf([['full backup', `${full.name} already contains the newest revision, ${revision}`]]);
-  }
-  return linesOf([
-    ['full backup', `${paint(full.name, 'bold')} at revision ${revision} (${formatBytes(sizeBytes)})`],
-    ['made from', `full backup ${madeFrom} and ${countOf(report.events, 'event')}`],
-    ...hashLines(report, paint),
-  ]);
 }
 
 const linesOf = (lines: readonly Line[]): string =>

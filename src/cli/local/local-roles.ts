@@ -11,24 +11,24 @@ export function registerRoles(command: Command): void {
   registerMaster(command);
   registerAgent(command);
   command
-    .command('executor')
-    .description('Run one task (used internally by agents)')
+    .command('executor', { hidden: true })
+    .description('Run one task')
     .requiredOption('--directory <path>', 'Directory for the executor’s socket and journal')
     .action(async (options: { directory: string }) => {
       const { runLocalExecutor } = await import('../../runtime/trial/local-task-roles.ts');
       await runLocalExecutor(options);
     });
   command
-    .command('reaper')
-    .description('Stop a local cluster’s leftover processes after its main process exits (used internally)')
+    .command('reaper', { hidden: true })
+    .description('Stop a local cluster’s leftover processes after its main process exits')
     .requiredOption('--cluster <id>', 'ID of the cluster')
     .action(async (options: { cluster: string }) => {
       const { runLocalReaper } = await import('../../runtime/trial/local-task-roles.ts');
       await runLocalReaper(options);
     });
   command
-    .command('sweeper')
-    .description('Remove a drill cluster after the drill’s command was killed (used internally)')
+    .command('sweeper', { hidden: true })
+    .description('Remove a drill cluster after the drill’s command was killed')
     .requiredOption('--directory <directory>', 'Directory of the drill cluster')
     .action(async (options: { directory: string }) => {
       const { runSweeper } = await import('../../runtime/drills/copy-directory.ts');
@@ -58,7 +58,7 @@ interface MasterFlags {
 
 function registerMaster(command: Command): void {
   command
-    .command('master')
+    .command('master', { hidden: true })
     .description('Run a Mesos master on this machine')
     .option('--ip <address>', 'Loopback address to listen on', '127.0.0.1')
     .option('--port <number>', 'Port to listen on, or 0 for any', integerParser(0, 65_535), 5050)
@@ -149,7 +149,7 @@ interface AgentFlags {
 
 function registerAgent(command: Command): void {
   command
-    .command('agent')
+    .command('agent', { hidden: true })
     .description('Run a Mesos agent that starts tasks on this machine')
     .requiredOption('--master <url>', 'Address of a local master, or the masters’ zk:// address', parseMaster)
     .requiredOption('--work-dir <path>', 'Directory for the agent’s state, sandboxes and volumes')

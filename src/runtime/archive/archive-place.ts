@@ -4,7 +4,6 @@ import { sealedStore } from '../../backup/store/sealed-store.ts';
 import { type ArchiveKey, archiveKeyOf } from '../../backup/store/sealing.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { passingOver } from '../../backup/store/unreadable-parts.ts';
-import { type Synthesis, type SynthesisOptions, synthesizeFull } from '../../backup/upkeep/synthesis.ts';
 import { type Verification, type VerifyOptions, verifyArchive } from '../../backup/upkeep/verify.ts';
 import type { PlaceValues } from '../../protocol/stores/place-options.ts';
 import { type Scheme, schemeOf } from '../../protocol/stores/store-kinds.ts';
@@ -110,16 +109,5 @@ export async function verifyWithin(
   return await withWorkDirectory(
     options.within,
     async (work) => await verifyArchive(archive, { ...options, awaitWriter, work }),
-  );
-}
-
-/** Builds a new full backup by applying the log to the latest full backup. Temporary files go in `options.within`. */
-export async function synthesizeWithin(
-  archive: Archive,
-  options: Pick<SynthesisOptions, 'epoch' | 'onProgress' | 'signal'> & { readonly within: string | null },
-): Promise<Synthesis> {
-  return await withWorkDirectory(
-    options.within,
-    async (work) => await synthesizeFull({ ...options, archive, work, clock: createSystemClock() }),
   );
 }

@@ -11,10 +11,9 @@ import { retain } from '../../../src/backup/upkeep/retention.ts';
 import { storeRule } from '../../../src/backup/upkeep/stored-rule.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
 import { FINAL_FULL_REASON } from '../../../src/protocol/released-sentences.ts';
-import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { clock } from '../../wait.ts';
-import { never } from '../sample-log.ts';
+import { fixedIds, never } from '../sample-log.ts';
 import { yearArchive } from '../upkeep/year-archive.ts';
 import { meaningOf, SampleHistory } from './sample-history.ts';
 
@@ -31,7 +30,7 @@ async function lived() {
 
 async function copy(from: Archive, store: ArchiveStore): Promise<CheckedCopy> {
   const to = await openCopy(from, { store, keyHint: '' }, never);
-  return await copyAndCheck({ from, to, clock, ids: createSystemIds() }, never);
+  return await copyAndCheck({ from, to, clock, ids: fixedIds }, never);
 }
 
 const opened = (store: ArchiveStore): Promise<Archive> =>

@@ -12,13 +12,13 @@ import { retain } from '../../../src/backup/upkeep/retention.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
 import { FINAL_FULL_REASON } from '../../../src/protocol/released-sentences.ts';
-import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { clock } from '../../wait.ts';
 import { failingStore } from '../failing-store.ts';
 import { listEpochs, listFulls } from '../listings.ts';
 import {
   contentOf,
+  fixedIds,
   never,
   sampleArchive,
   sampleRevisions,
@@ -33,7 +33,7 @@ const ANY = { archiveId: null, owner: null };
 async function copierOf(from: Archive, store: ArchiveStore, damage: string[] = []): Promise<Copier> {
   const to = await openCopy(from, { store, keyHint: '' }, never);
   const onDamage = (problem: string): void => void damage.push(problem);
-  return new Copier({ from, to, clock, ids: createSystemIds(), onDamage }, never);
+  return new Copier({ from, to, clock, ids: fixedIds, onDamage }, never);
 }
 
 /** Returns the damage that it has found. */

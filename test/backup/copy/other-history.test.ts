@@ -5,10 +5,9 @@ import { openCopy } from '../../../src/backup/copy/open-copy.ts';
 import { epochPrefix, segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { type Archive, beginEpoch, openArchive } from '../../../src/backup/log/archive.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
-import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { clock } from '../../wait.ts';
-import { never } from '../sample-log.ts';
+import { fixedIds, never } from '../sample-log.ts';
 import { otherRevisions } from './other-writes.ts';
 import { BASE, SampleHistory } from './sample-history.ts';
 
@@ -19,7 +18,7 @@ const REFUSAL = { code: 'other-history', hint: expect.stringContaining('the only
 async function openCopier(from: Archive, store: MemoryArchiveStore, damage: string[] = []): Promise<Copier> {
   const to = await openCopy(from, { store, keyHint: '' }, never);
   const onDamage = (problem: string): void => void damage.push(problem);
-  return new Copier({ from, to, clock, ids: createSystemIds(), onDamage }, never);
+  return new Copier({ from, to, clock, ids: fixedIds, onDamage }, never);
 }
 
 async function copy(from: Archive, store: MemoryArchiveStore, damage: string[] = []): Promise<void> {
@@ -96,7 +95,7 @@ test('`backup copy` of a follower’s archive leaves a forked epoch alone, and c
 
   const from = { ...original.archive, owner: 'follower-a1' };
   const target = await openCopy(from, { store: to, keyHint: '' }, never);
-  const report = await copyAndCheck({ from, to: target, clock, ids: createSystemIds() }, never);
+  const report = await copyAndCheck({ from, to: target, clock, ids: fixedIds }, never);
   expect(listEpoch()).toEqual(before);
   expect(report).toMatchObject({
     restorable: { revision: '120' },

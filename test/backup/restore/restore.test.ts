@@ -249,15 +249,14 @@ test('a full backup built from an older backup and the log is equivalent to a me
   const shared = { archive: place.archive, work, epoch: null, clock, signal: never };
   const made = await synthesizeFull(shared);
   expect(work.left()).toEqual([]);
-  expect(made.report?.proofs).toMatchObject({ agreeing: 1, disagreeing: [] });
-  expect(made.full.document).toMatchObject({
+  expect(made.document).toMatchObject({
     revision: String(HEAD),
     memberId: base?.document.memberId,
     authRevision: base?.document.authRevision,
     madeFrom: base?.name,
   });
   // The log has no new revisions, so no further backup is created.
-  expect(await synthesizeFull(shared)).toEqual({ full: made.full, report: null });
+  expect(await synthesizeFull(shared)).toEqual(made);
   // The synthesized backup must be restorable without its source, and the log must continue from it.
   await dropFull(place.archive, base ?? expect.fail('no full backup'), never);
   const log = await sampleWriter(place, 2);
@@ -267,7 +266,7 @@ test('a full backup built from an older backup and the log is equivalent to a me
   await log.close();
   for (const revision of [HEAD, HEAD + 3n]) {
     const { report, bytes } = await restored(place, { kind: 'revision', revision });
-    expect(report.full.name).toBe(made.full.name);
+    expect(report.full.name).toBe(made.name);
     const [mine, whole] = [await backendOf(bytes), await backendOf(await snapshotAt(revision))];
     expect(await hashKv(mine)).toEqual(await hashKv(whole));
   }

@@ -12,10 +12,9 @@ import { retain } from '../../../src/backup/upkeep/retention.ts';
 import { type AskedRetention, storeRule } from '../../../src/backup/upkeep/stored-rule.ts';
 import { DAY_MS } from '../../../src/base/duration.ts';
 import { policyOf } from '../../../src/runtime/archive/scheduler-places.ts';
-import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { clock } from '../../wait.ts';
-import { never } from '../sample-log.ts';
+import { fixedIds, never } from '../sample-log.ts';
 import { yearArchive } from './year-archive.ts';
 
 const NOW_MS = Date.parse('2027-01-15T04:00:00Z');
@@ -37,10 +36,7 @@ async function keepUp(archive: Archive, asked: AskedRetention = {}, nowMs = NOW_
 async function copy(from: Archive, policy?: AskedRetention, into?: Archive): Promise<Archive> {
   const store = into?.store ?? createMemoryArchiveStore({ grows: true });
   const to = await openCopy(from, { store, keyHint: '' }, never);
-  const copier = new Copier(
-    { from, to, policy, clock, ids: createSystemIds(), onDamage: expect.fail },
-    never,
-  );
+  const copier = new Copier({ from, to, policy, clock, ids: fixedIds, onDamage: expect.fail }, never);
   await copier.copyAll().finally(() => copier.close());
   return to;
 }

@@ -29,7 +29,6 @@ import { DAY_MS, YEAR_MS } from '../../../src/base/duration.ts';
 import { placeWith } from '../../../src/framework/archiving/restore-place.ts';
 import { windowPanel } from '../../../src/framework/page/window-picture.ts';
 import { NO_THINNING } from '../../../src/protocol/options/thinning.ts';
-import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
 import { provenPage, windowOf } from '../../framework/page/sample-page.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { clock } from '../../wait.ts';
@@ -37,7 +36,7 @@ import { fullAt } from '../aged-archive.ts';
 import { failingStore } from '../failing-store.ts';
 import { listEpochs } from '../listings.ts';
 import { createMemoryWorkDirectory } from '../memory-work-directory.ts';
-import { never } from '../sample-log.ts';
+import { fixedIds, never } from '../sample-log.ts';
 import { yearArchive } from './year-archive.ts';
 
 /** A Friday. The epochs begin on 2025-12-12, 2026-04-21 and 2026-08-29. */
@@ -100,7 +99,7 @@ async function copy(
   store: ArchiveStore = createMemoryArchiveStore({ grows: false }),
 ): Promise<Archive> {
   const to = await openCopy(from, { store, keyHint: '' }, never);
-  const copier = new Copier({ from, to, clock, ids: createSystemIds(), onDamage: expect.fail }, never);
+  const copier = new Copier({ from, to, clock, ids: fixedIds, onDamage: expect.fail }, never);
   await copier.copyAll().finally(() => copier.close());
   return to;
 }

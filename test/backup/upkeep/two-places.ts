@@ -22,14 +22,13 @@ import { pinBackup } from '../../../src/backup/upkeep/pins.ts';
 import { retain } from '../../../src/backup/upkeep/retention.ts';
 import { type AskedRetention, storeRule } from '../../../src/backup/upkeep/stored-rule.ts';
 import { HOUR_MS } from '../../../src/base/duration.ts';
-import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { clock } from '../../wait.ts';
 import { fullAt, packAll } from '../aged-archive.ts';
 import { eventsOf } from '../backend/history-model.ts';
 import { createMemoryWorkDirectory } from '../memory-work-directory.ts';
 import { puts } from '../recovery/model-archive.ts';
-import { never, sampleWriter } from '../sample-log.ts';
+import { fixedIds, never, sampleWriter } from '../sample-log.ts';
 import { type Hurt, whileHurt } from './hurt-objects.ts';
 
 export const PLACES = ['first', 'second'] as const;
@@ -173,7 +172,7 @@ export class TwoPlaces {
   }
 
   #copying({ first: from, second: to }: PerPlace<Archive>): ConstructorParameters<typeof Copier>[0] {
-    return { from, to, clock, ids: createSystemIds(), onDamage: (problem) => this.problems.push(problem) };
+    return { from, to, clock, ids: fixedIds, onDamage: (problem) => this.problems.push(problem) };
   }
 
   async #attempt(work: Promise<unknown>): Promise<void> {

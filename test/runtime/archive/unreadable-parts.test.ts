@@ -12,23 +12,22 @@ import {
   logPrefix,
 } from '../../../src/backup/format/object-keys.ts';
 import { type Archive, renewIdentity } from '../../../src/backup/log/archive.ts';
+import type { Full } from '../../../src/backup/log/full.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import { parseTarget } from '../../../src/backup/restore/restore-target.ts';
 import { ArchiveStoreError, readWhole } from '../../../src/backup/store/store-port.ts';
 import { passingOver } from '../../../src/backup/store/unreadable-parts.ts';
 import { planRemovals, removalsOf } from '../../../src/backup/upkeep/retention.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
+import { synthesizeFull } from '../../../src/backup/upkeep/synthesis.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
-import {
-  openArchiveToChange,
-  openArchiveToRead,
-  synthesizeWithin,
-} from '../../../src/runtime/archive/archive-place.ts';
+import { openArchiveToChange, openArchiveToRead } from '../../../src/runtime/archive/archive-place.ts';
 import { type CopyReport, copyArchive } from '../../../src/runtime/archive/copy-archive.ts';
 import { openDirectoryArchiveStore } from '../../../src/runtime/archive/directory-archive-store.ts';
+import { createMemoryWorkDirectory } from '../../backup/memory-work-directory.ts';
 import { buildInMemory } from '../../backup/recovery/build-in-memory.ts';
 import { ModelArchive, puts, snapshotOf } from '../../backup/recovery/model-archive.ts';
-import { never, sampleWriter } from '../../backup/sample-log.ts';
+import { fixedClock, never, sampleWriter } from '../../backup/sample-log.ts';
 import { skipUnless } from '../../needs.ts';
 
 /* An archive in a real directory. Root can read everything, so it takes on another user's ID meanwhile. */
@@ -74,6 +73,14 @@ function reopen(): void {
 }
 const toRead = (archive = root): Promise<Archive> => openArchiveToRead({ archive }, never);
 const toChange = (): Promise<Archive> => openArchiveToChange({ archive: root }, { readOnly: false }, never);
+const addFull = async (): Promise<Full> =>
+  await synthesizeFull({
+    archive: await toChange(),
+    epoch: null,
+    work: createMemoryWorkDirectory(),
+    clock: fixedClock,
+    signal: never,
+  });
 const copyTo = (archive: string): Promise<CopyReport> =>
   copyArchive(
     { from: { archive: root }, to: { archive } },
@@ -181,7 +188,7 @@ test('an unreadable backup in the copy does not stop the copying', async () => {
   const copy = join(directory, 'copy');
   await copyTo(copy);
   close(folderOf(newData), copy);
-  await synthesizeWithin(await toChange(), { epoch: null, within: directory, signal: never });
+  await addFull();
   expect(await copyTo(copy)).toMatchObject({
     fullsCopied: 1,
     restorable: { revision: '50' },
@@ -213,7 +220,7 @@ describe('what root writes belongs to the archive’s owner', () => {
   });
 
   test('in the archive', async () => {
-    await synthesizeWithin(await toChange(), { epoch: null, within: null, signal: never });
+    await addFull();
     expect(ownersIn(root)).toEqual(new Set([OWNER]));
   });
 
