@@ -6,6 +6,7 @@ import { ArchiveError, isMissing } from '../backup/errors.ts';
 import type { Archive } from '../backup/log/archive.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../backup/store/store-port.ts';
 import { backoffMs } from '../base/backoff.ts';
+import { hasCode } from '../base/errors.ts';
 import { readHint, sentences } from '../base/message.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { ClusterFacts } from './host.ts';
@@ -20,6 +21,7 @@ import {
   WAITING,
 } from './place-keeper.ts';
 import { unreadable } from './places.ts';
+import { SpoolKeeper } from './spool-keeper.ts';
 import { openKnown } from './store-opening.ts';
 
 /** What outlasts a turn, but not an epoch. A turn that ends late still writes to its own epoch's. */
@@ -39,15 +41,19 @@ const LOOK_MS_MAX = 10_000;
 /** `--archive` is always written from the members. It alone has the spool. */
 export class ArchiveRole implements Role {
   readonly backoff = { msMax: 60_000, isResetByReopen: true };
+  readonly spool: SpoolKeeper;
   readonly #keeper: PlaceKeeper;
   #epoch: EpochFacts = { opened: { id: null }, last: null };
   /** The refusal that has been reported, so that a retry does not repeat it. */
   #refusal: string | null = null;
+  /** Whether that refusal may only be a mount that is missing or wrong. */
+  #isUnmounted = false;
   /** Why the spool has files that are not on their way to the archive. */
   #keptSpool: string | null = null;
 
   constructor(keeper: PlaceKeeper) {
     this.#keeper = keeper;
+    this.spool = new SpoolKeeper(keeper.shared);
     keeper.halt(WAITING);
   }
 
@@ -71,7 +77,10 @@ export class ArchiveRole implements Role {
       keeper.watch.noteLoss(error.message);
       ended.abort(error);
     };
-    const archiver = keeper.startArchiver(opened, { writer, spool: access.openSpool, onMissing }, running);
+    const held = new AbortController();
+    const onLocked = (): Promise<void> => this.spool.handOver(archive, held.signal, running);
+    const own = { writer, spool: access.openSpool, onLocked, onMissing };
+    const archiver = keeper.startArchiver(opened, own, running);
     facts.opened = { id: archive.id, format: archive.format };
     [keeper.halted, this.#refusal] = [null, null];
     const text = `${keeper.shared.name} generation ${opened.generation} is archiving to ${access.location}`;
@@ -83,6 +92,7 @@ export class ArchiveRole implements Role {
       ended.signal.throwIfAborted();
     } finally {
       ended.abort();
+      held.abort();
       facts.last = { numbers: archiver.status(), atMs: clock.monotonicMs() };
     }
   }
@@ -115,6 +125,12 @@ export class ArchiveRole implements Role {
       keeper.reopen();
     }
     keeper.lag.note(cluster.revision, this.numbers()?.archivedRevision ?? 0n);
+  }
+
+  /** Whether the place takes no writes, and may come back as it was. */
+  get isAway(): boolean {
+    const { state } = this.progress();
+    return state === 'away' || (state === 'refused' && this.#isUnmounted);
   }
 
   async flush(signal: AbortSignal): Promise<void> {
@@ -188,6 +204,7 @@ export class ArchiveRole implements Role {
     log.error('archiving has stopped', { error });
     if (this.#refusal !== problem) report('archiving has stopped', problem);
     this.#refusal = problem;
+    this.#isUnmounted = hasCode(error, 'missing', 'other-archive');
 
     const hint = readHint(error);
     return refusedBecause(hint === undefined ? problem : sentences`${problem}. ${hint}`);

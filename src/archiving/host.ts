@@ -1,6 +1,7 @@
 import type { HeadStart } from '../backup/archiver/head-start.ts';
 import type { SpareHasher } from '../backup/archiver/proof-taker.ts';
 import type { ArchiveSource } from '../backup/archiver/revision-watcher.ts';
+import type { RaftPosition } from '../backup/follow/raft-position.ts';
 import type { Archive, Epoch } from '../backup/log/archive.ts';
 import type { FullOptions } from '../backup/log/full.ts';
 import type { UninstallEnd } from '../backup/log/uninstall-end.ts';
@@ -19,6 +20,8 @@ export interface ArchiveHost {
   readonly spare?: SpareHasher | undefined;
   /** Set if a standby reads the sign of life alone, so that a new log segment cannot stand in for it. */
   readonly alwaysSigns?: true;
+  /** Set if nobody announces a restore of etcd, so that only the writes identify a history (rule F2). */
+  readonly findsRestores?: true;
   /** Set if nobody else may test an epoch's first backup. `start` and a recovery do. */
   readonly testsAtOnce?: boolean | undefined;
   /**
@@ -46,6 +49,9 @@ export interface OpenedArchive extends Pick<FullOptions, 'admitFull'> {
 export interface ClusterFacts {
   readonly archiveId: string | null;
   readonly epoch: number;
+  readonly clusterId?: string | null | undefined;
+  /** A follower's. */
+  readonly position?: RaftPosition | undefined;
   /** Whether the epoch has data to archive. */
   readonly hasData: boolean;
   /** In order of preference. */

@@ -1,5 +1,11 @@
 import type { Archiver } from '../backup/archiver/archiver.ts';
-import { belongsTo, gapBefore, readSpoolFiles, type Stretch } from '../backup/archiver/spool-files.ts';
+import {
+  belongsTo,
+  gapBefore,
+  mayJoin,
+  readSpoolFiles,
+  type Stretch,
+} from '../backup/archiver/spool-files.ts';
 import { CopiedLog, type CopiedLogOptions } from '../backup/copy/copied-log.ts';
 import { type Archive, scanEpochs } from '../backup/log/archive.ts';
 import { revisionOf } from '../backup/log/full.ts';
@@ -128,6 +134,8 @@ export async function appendStretches(
   const log = await CopiedLog.open(options, signal);
   try {
     for (const stretch of stretches.toSorted((one, other) => Number(one.after - other.after))) {
+      if (!mayJoin(stretch, log.lastRevision)) continue;
+
       let revision = stretch.after;
       const gap = gapBefore(stretch, log.lastRevision);
       if (gap !== null) await log.add({ kind: 'gap', gap, revision });

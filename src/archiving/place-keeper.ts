@@ -146,7 +146,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
   /** @param own what depends on the role */
   startArchiver(
     { archive, epoch, generation, restoredAt, headStart, admitFull }: OpenedArchive,
-    own: Pick<ArchiverOptions, 'spool' | 'onMissing'> & { readonly writer: string },
+    own: Pick<ArchiverOptions, 'spool' | 'onLocked' | 'onMissing'> & { readonly writer: string },
     signal: AbortSignal,
   ): Archiver {
     signal.throwIfAborted();

@@ -57,7 +57,10 @@ export class Upkeep {
     const fenced = new AbortController();
 
     await Promise.all([
-      this.archive.run(signal).then(() => fenced.abort()),
+      this.archive.run(signal).then(async () => {
+        fenced.abort();
+        await this.archive.role.spool.close();
+      }),
       this.copy?.run(AbortSignal.any([signal, fenced.signal])),
       ...this.keepers.map(({ life }) => life.run(signal)),
     ]);
@@ -70,11 +73,17 @@ export class Upkeep {
 
     if (isNewEpoch) this.shared.fulls = new VerifiedFulls({ ...this.shared, take: this.#takeFull });
     for (const keeper of this.keepers) keeper.afterPass(cluster, isNewEpoch);
+
+    const { spool, isAway } = this.archive.role;
+    spool.afterPass(cluster, isNewEpoch, { view: () => this.view(), isAway });
   }
 
   view(): PublishedArchive {
     const { archive, copy } = this;
-    const view: PublishedArchive = { ...archive.role.progress(), ...archive.published() };
+    const view: PublishedArchive = {
+      ...archive.role.spool.shownIn(archive.role.progress()),
+      ...archive.published(),
+    };
     if (copy) view.copy = { ...copy.role.view(), ...copy.published() };
     return view;
   }

@@ -14,7 +14,7 @@ import { keepEndMark } from '../backup/log/watch-mark.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
 import { createPlaces, findNewestEpoch, type NewestEpoch } from './followed-archive.ts';
-import type { FollowerContext } from './follower-ports.ts';
+import type { FollowerContext, Term } from './follower-ports.ts';
 
 /* Makes a follower the writer of an epoch, and ends an epoch whose history etcd no longer has. */
 
@@ -24,6 +24,15 @@ export interface Claim {
   readonly generation: number;
   /** The last revision of the log, or of the gap at its end. */
   readonly logEnd: bigint;
+}
+
+export function termOf({
+  archive,
+  epoch,
+  generation,
+}: Omit<Claim, 'logEnd' | 'archive'> & { readonly archive: Archive }): Term {
+  const { clusterId, createdAtMs: epochCreatedAtMs } = epoch.document;
+  return { generation, clusterId, archiveCreatedAtMs: archive.createdAtMs, epochCreatedAtMs };
 }
 
 /** What the last writer appends late still counts while only one empty segment follows it. */
@@ -144,7 +153,7 @@ async function readCopiedEnd(
   epoch: Epoch,
   signal: AbortSignal,
 ): Promise<HistoryEnd | null> {
-  const [, place] = createPlaces(context, epoch);
+  const [, place] = createPlaces(context, epoch.document);
 
   try {
     return await withDeadline(context.clock, COPY_MS_MAX, signal, async (within) => {

@@ -13,7 +13,7 @@ import { boundedStore, limited } from '../backup/store/bounded-store.ts';
 import { backoffMs } from '../base/backoff.ts';
 import { orAborted, withDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
-import type { Claim } from './claim.ts';
+import { type Claim, storePosition } from './claim.ts';
 import type { FollowerContext } from './follower-ports.ts';
 
 const LOOK_FIRST_MS = 2_000;
@@ -41,6 +41,8 @@ export class CopyWatch {
   ownPins: readonly Pin[] = [];
   readonly #options: CopyWatchOptions;
   #isCompared = false;
+  /** Whether the location shows this writer's generation, which stops an earlier writer without the lock (rule F11). */
+  #isMarked = false;
   /** The ended epochs that have such writes, once they are pinned. */
   #pinned: readonly number[] | null = null;
   #pinning: Promise<unknown> = Promise.resolve();
@@ -56,10 +58,11 @@ export class CopyWatch {
     for (let looks = 0; !signal.aborted && this.contradiction === null; ) {
       if (hasFailed()) {
         this.#isCompared = false;
+        this.#isMarked = false;
         this.#pinned = null;
       }
 
-      const isDue = !this.#isCompared || this.#pinned === null || this.ownPins.length > 0;
+      const isDue = !this.#isMarked || this.#pinned === null || this.ownPins.length > 0;
       looks = isDue ? looks + 1 : 0;
       try {
         if (isDue) await orAborted(signal, this.#look(signal));
@@ -81,7 +84,7 @@ export class CopyWatch {
   }
 
   async #look(signal: AbortSignal): Promise<void> {
-    const { claim, onCompared } = this.#options;
+    const { context, claim, onCompared } = this.#options;
     const copy = await this.#open(signal);
     if (copy !== null && copy.id !== claim.archive.id) return;
 
@@ -97,7 +100,11 @@ export class CopyWatch {
       return;
     }
 
-    const epochs = await this.pinOwnEnds(ownEpochsOf(copy, claim.epoch.document.epoch), signal);
+    const own = ownEpochsOf(copy, claim.epoch.document.epoch);
+    if (!this.#isMarked) await storePosition(context, { ...claim, archive: own }, signal);
+    this.#isMarked = true;
+
+    const epochs = await this.pinOwnEnds(own, signal);
     const pins = epochs.length === 0 ? [] : await readEndPins(copy, signal);
     this.ownPins = pins.filter(({ epoch }) => epochs.includes(epoch));
   }

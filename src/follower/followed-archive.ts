@@ -9,7 +9,12 @@ import { type Archive, createArchive, type Epoch, scanEpochs } from '../backup/l
 import { lastHeaderOf } from '../backup/log/log-end.ts';
 import type { ArchiveStore } from '../backup/store/store-port.ts';
 import { option, sentences } from '../base/message.ts';
-import { FollowError, type FollowerOptions, type FollowerState } from './follower-ports.ts';
+import {
+  FollowError,
+  type FollowedEpoch,
+  type FollowerOptions,
+  type FollowerState,
+} from './follower-ports.ts';
 
 /* Opens the locations for a follower. It has no cluster record, so the archive itself says whose it is. */
 
@@ -84,10 +89,8 @@ function schedulerError(message: string): FollowError {
 /** Returns the archive and its copy, as the writer of this epoch may see them. */
 export function createPlaces(
   { access, clock }: FollowerOptions,
-  { document }: Epoch,
+  { archiveId, epoch: lastEpoch }: FollowedEpoch,
 ): readonly [Place, ...Place[]] {
-  const { archiveId, epoch: lastEpoch } = document;
-
   const findArchive = async (store: ArchiveStore, signal: AbortSignal): Promise<Archive | null> => {
     const found = await archiveIn(store, signal);
     if (found === null || found.id === archiveId) return found;

@@ -1,6 +1,6 @@
 import type { Archive } from '../backup/log/archive.ts';
 import { describeError } from '../base/errors.ts';
-import type { FollowerOptions, FollowerState } from './follower-ports.ts';
+import type { FollowedEpoch, FollowerOptions, FollowerState, Term } from './follower-ports.ts';
 
 type Identified = Pick<Archive, 'id'>;
 
@@ -25,6 +25,19 @@ export class FollowerMemory {
   followedEpoch({ id }: Identified): number | null {
     const { followed } = this.#state;
     return followed?.archiveId === id ? followed.epoch : null;
+  }
+
+  /** The epoch that this follower goes on with while the first location is away, or `null`. */
+  get ownEpoch(): FollowedEpoch | null {
+    const { knownArchive } = this;
+    const { followed = null } = this.#state;
+    return knownArchive !== null && followed?.archiveId === knownArchive.id && !this.isForeign(knownArchive)
+      ? followed
+      : null;
+  }
+
+  get term(): FollowerState['term'] {
+    return this.#state.term;
   }
 
   isForeign({ id }: Identified): boolean {
@@ -59,10 +72,15 @@ export class FollowerMemory {
     if (this.#options.access.copy !== undefined) await this.#remember({ copyUncheckedSince: 'creation' });
   }
 
-  async noteWriting(archive: Identified, epoch: number): Promise<void> {
+  async noteWriting(archive: Identified, epoch: number, term: Term): Promise<void> {
     await this.noteFollowed(archive, epoch);
+    await this.#remember({ term });
     if (this.#options.access.copy !== undefined && this.isCopyCompared)
       await this.#remember({ copyUncheckedSince: 'claim' });
+  }
+
+  async noteTermEnded(): Promise<void> {
+    if (this.term !== null) await this.#remember({ term: null });
   }
 
   async noteCopyCompared(): Promise<void> {
@@ -73,7 +91,7 @@ export class FollowerMemory {
     if (this.followedEpoch(archive) === epoch && !this.isForeign(archive)) return;
 
     const foreignArchiveId = this.isForeign(archive) ? undefined : this.#state.foreignArchiveId;
-    await this.#remember({ followed: { archiveId: archive.id, epoch }, foreignArchiveId });
+    await this.#remember({ followed: { archiveId: archive.id, epoch }, term: null, foreignArchiveId });
   }
 
   async noteForeign(archive: Identified): Promise<void> {

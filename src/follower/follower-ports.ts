@@ -6,6 +6,19 @@ import { CodedError } from '../base/errors.ts';
 import type { Ids } from '../base/ports.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 
+export interface FollowedEpoch {
+  readonly archiveId: string;
+  readonly epoch: number;
+}
+
+/** A follower's time as the writer of an epoch, with what it needs to begin that epoch in a second location. */
+export interface Term {
+  readonly generation: number;
+  readonly clusterId: string;
+  readonly archiveCreatedAtMs: number;
+  readonly epochCreatedAtMs: number;
+}
+
 /** What a follower keeps on its own disk. Losing it loses no backup. */
 export interface FollowerState {
   /** A UUID. A follower that finds it in the log's last segment was the writer, and goes on at once. */
@@ -13,7 +26,9 @@ export interface FollowerState {
   /** The archive that it has last followed. An empty mount point is then not taken for a new location. */
   readonly archive: { readonly id: string; readonly place: string } | null;
   /** The last epoch whose history its etcd was seen to have (rule F7). */
-  readonly followed?: { readonly archiveId: string; readonly epoch: number } | undefined;
+  readonly followed?: FollowedEpoch | undefined;
+  /** Its term in that epoch, or `null` if it is not the writer. Absent if the state does not say (rule F11). */
+  readonly term?: Term | null | undefined;
   /** The archive in which it has found another cluster's living writer (rule F7). */
   readonly foreignArchiveId?: string | undefined;
   /** Set while the second location has not been compared since the follower created the archive, or began to write. */

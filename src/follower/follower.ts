@@ -1,17 +1,16 @@
 import { SIGN_MS } from '../archiving/life-keeper.ts';
 import { findWriter, WATCH_MS } from '../archiving/living-writer.ts';
+import { setAsideStaleSpool } from '../archiving/stale-spool.ts';
 import type { TakenFull } from '../archiving/verified-fulls.ts';
-import { ArchiveError, isKeyError } from '../backup/errors.ts';
+import { ArchiveError } from '../backup/errors.ts';
 import { readEndPins } from '../backup/follow/end-pins.ts';
 import { FollowedCluster } from '../backup/follow/followed-cluster.ts';
 import { isPredecessor, writerName } from '../backup/follow/follower-names.ts';
 import type { Archive } from '../backup/log/archive.ts';
 import type { Pin } from '../backup/log/stored-retention.ts';
-import { ArchiveStoreError } from '../backup/store/store-port.ts';
 import { backoffMs } from '../base/backoff.ts';
-import { DeadlineError, orAborted, withDeadline } from '../base/deadline.ts';
+import { orAborted, withDeadline } from '../base/deadline.ts';
 import { formatAge } from '../base/duration.ts';
-import { CodedError, describeError, hasCode } from '../base/errors.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { FollowerView } from '../protocol/api/follower-view.ts';
 import {
@@ -19,9 +18,11 @@ import {
   type Claim,
   claimEpoch,
   endEpoch,
+  fenceLog,
   offerEpoch,
   readClaimedEnd,
   storePosition,
+  termOf,
 } from './claim.ts';
 import { EpochPauses } from './epoch-pauses.ts';
 import {
@@ -31,16 +32,10 @@ import {
   openFollowedArchive,
 } from './followed-archive.ts';
 import { FollowerMemory } from './follower-memory.ts';
-import {
-  FollowError,
-  type FollowerContext,
-  type FollowerFacts,
-  type FollowerOptions,
-} from './follower-ports.ts';
-import { NOTHING_ARCHIVED, viewEndPins } from './follower-status.ts';
-import { LeftSpool } from './left-spool.ts';
-import { setAsideStaleSpool } from './stale-spool.ts';
+import type { FollowerContext, FollowerFacts, FollowerOptions } from './follower-ports.ts';
+import { viewEndPins } from './follower-status.ts';
 import { StandbyCheck } from './standby-check.ts';
+import { WithoutLock } from './without-lock.ts';
 import { WriterSession } from './writer-session.ts';
 
 /*
@@ -52,6 +47,7 @@ import { WriterSession } from './writer-session.ts';
  *
  * Before it ends an epoch, a follower offers it to a standby whose member still has that history.
  * While etcd is away, a follower with a spool also watches and fences, stores the spool, and starts again.
+ * While the archive has been away since the start, an `UnlockedSession` runs beside these steps.
  */
 
 const RETRY_FIRST_MS = 500;
@@ -64,19 +60,13 @@ const NO_EPOCH = 0;
 export class Follower {
   readonly #context: FollowerContext;
   readonly #standbyCheck: StandbyCheck;
-  readonly #spool: LeftSpool;
+  readonly #unlocked: WithoutLock;
   readonly #memory: FollowerMemory;
   readonly #pauses = new EpochPauses();
   #session: WriterSession | null = null;
   #lastWritten: PublishedArchive | null = null;
-  /** Why there is no session. The state `waiting` is a standby's. */
-  #wait: Pick<PublishedArchive, 'state' | 'problem'> = { state: 'starting', problem: null };
-  /** When the attempt began that has found the store away. */
-  #awaySinceMs = 0;
   #epoch: number | null = null;
   #endPins: readonly Pin[] = [];
-  /** Whether this process has been a writer or a standby. Its options have worked then, so no error ends it. */
-  #hasStarted = false;
   /** A session knows more of its history than it has stored, so what it has found out is kept. */
   #ended: { readonly epoch: number; readonly reason: string } | null = null;
 
@@ -91,7 +81,7 @@ export class Follower {
     };
     this.#memory = new FollowerMemory(options);
     this.#standbyCheck = new StandbyCheck(this.#context, this.#memory);
-    this.#spool = new LeftSpool(this.#context, this.#memory);
+    this.#unlocked = new WithoutLock(this.#context, this.#memory);
   }
 
   /** Follows until `signal` aborts. Rejects only at the start, if the location is not one for this follower. */
@@ -109,13 +99,13 @@ export class Follower {
           failures = 0;
         } catch (error) {
           if (signal.aborted) return;
-          this.#onFailure(error);
-          this.#spool.offerToCopy(signal);
+          this.#unlocked.onFailure(error);
           failures += 1;
           await clock.sleep(backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
         }
       }
     } finally {
+      await this.#unlocked.stopSession(signal);
       stop.abort();
       await probing;
     }
@@ -124,15 +114,15 @@ export class Follower {
   view(): FollowerView {
     const { cluster, clock } = this.#context;
     const session = this.#session;
-    const isStandby = session === null && this.#wait.state === 'waiting';
+    const isStandby = session === null && this.#unlocked.wait.state === 'waiting';
     const waitingRole = isStandby ? 'standby' : 'starting';
 
     return {
       atMs: clock.wallMs(),
       role: session === null ? waitingRole : 'writer',
       epoch: this.#epoch,
-      endpoints: cluster.view(),
-      archive: session?.view() ?? this.#viewWithoutSession(),
+      endpoints: (this.#unlocked.session?.cluster ?? cluster).view(),
+      archive: session?.view() ?? this.#unlocked.view(),
       ...(isStandby && { writer: this.#standbyCheck.view() }),
       endPins: viewEndPins(this.#endPins, session?.copyPins ?? []),
       usersProblem: session?.usersProblem ?? null,
@@ -146,29 +136,20 @@ export class Follower {
 
   /** Takes a full backup and verifies it with a test restore. Rejects with an `ArchiveError` unless this is the writer. */
   async fullNow(reason: string): Promise<TakenFull> {
-    if (this.#session !== null) return await this.#session.upkeep.shared.fulls.now(reason);
+    const unlocked = this.#unlocked.session?.upkeep;
+    const upkeep = this.#session?.upkeep ?? (unlocked?.feeder && unlocked);
+    if (upkeep) return await upkeep.shared.fulls.now(reason);
     throw new ArchiveError(
       'missing',
-      `nothing can be archived now: ${this.#wait.problem ?? 'the follower is starting'}`,
+      `nothing can be archived now: ${this.#unlocked.wait.problem ?? 'the follower is starting'}`,
     );
-  }
-
-  #viewWithoutSession(): PublishedArchive {
-    const { access, clock } = this.#context;
-    const named = { place: access.location, id: this.#memory.knownArchive?.id ?? null };
-    const awayMs = Math.max(clock.monotonicMs() - this.#awaySinceMs, this.#spool.ageMs);
-    const lagMs = this.#wait.state === 'away' ? awayMs : 0;
-
-    return { ...named, ...this.#wait, ...NOTHING_ARCHIVED, ...this.#spool.view(), lagMs };
   }
 
   /** Resolves with `null` if another follower writes, or if what it has seen is out of date. */
   async #becomeWriter(signal: AbortSignal): Promise<Claim | null> {
     const context = this.#context;
     const { cluster, clock } = context;
-    if (this.#wait.state !== 'away') this.#awaySinceMs = clock.monotonicMs();
-
-    await this.#spool.look(signal);
+    await this.#unlocked.beginAttempt(signal);
     const archive = await this.#openArchive(signal);
     if (cluster.present === null) await cluster.probe(signal);
     if (cluster.present === null) {
@@ -176,17 +157,18 @@ export class Follower {
       return null;
     }
 
-    const newest = await findNewestEpoch(archive, signal);
+    const newest = await this.#unlocked.ask(findNewestEpoch(archive, signal), signal);
     if (newest === null) return await this.#beginEpoch(archive, 1, clock.wallMs(), signal);
 
     const { epoch } = newest.epoch.document;
     this.#epoch = epoch;
-    this.#endPins = await readEndPins(archive, signal);
+    this.#endPins = await this.#unlocked.ask(readEndPins(archive, signal), signal);
     if (!(await this.#mayTakeOver(archive, newest, signal))) return null;
 
-    const claim = await claimEpoch(context, archive, newest, signal);
+    const claim = await this.#unlocked.ask(claimEpoch(context, archive, newest, signal), signal);
+    await this.#unlocked.stopSession(signal);
     await setAsideStaleSpool(context, claim.archive, signal);
-    this.#spool.forget();
+    this.#unlocked.spool.forget();
 
     const knownEnd = this.#findKnownEnd(newest);
     if (knownEnd !== null) return await this.#replaceEpoch(archive, claim, knownEnd, signal);
@@ -209,15 +191,19 @@ export class Follower {
     const context = this.#context;
     const { epoch } = claim.epoch.document;
     const atMs = context.clock.wallMs();
+    await this.#memory.noteTermEnded();
 
-    this.#show('starting', `etcd has another history, and a standby may still see the old one (${reason})`);
+    this.#unlocked.show(
+      'starting',
+      `etcd has another history, and a standby may still see the old one (${reason})`,
+    );
     if (await offerEpoch(context, archive, claim, signal)) {
       this.#standbyCheck.hasRival = true;
       return null;
     }
 
     context.log.warn('etcd has another history, so a new epoch begins', { epoch: epoch + 1, reason });
-    this.#show('starting', `building a full backup at the end of epoch ${epoch}`);
+    this.#unlocked.show('starting', `building a full backup at the end of epoch ${epoch}`);
     await endEpoch(context, claim, signal);
     this.#endPins = await readEndPins(archive, signal);
     return await this.#beginEpoch(archive, epoch + 1, atMs, signal);
@@ -225,9 +211,12 @@ export class Follower {
 
   async #openArchive(signal: AbortSignal): Promise<Archive> {
     const { access, cluster } = this.#context;
-    const store = await access.open(signal);
+    const store = await this.#unlocked.ask(access.open(signal), signal);
 
-    const found = await openFollowedArchive(store, this.#memory.knownArchive, signal);
+    const found = await this.#unlocked.ask(
+      openFollowedArchive(store, this.#memory.knownArchive, signal),
+      signal,
+    );
     if (found === null) await this.#awaitCluster(() => cluster.present, signal);
     const archive = found ?? (await createFollowedArchive(this.#context, store, signal));
 
@@ -238,17 +227,22 @@ export class Follower {
   /** Rule F8. etcd may never return, and the spool may have the only copy of its last writes. */
   async #goWithoutCluster(archive: Archive, signal: AbortSignal): Promise<void> {
     const { cluster } = this.#context;
-    const newest = await findNewestEpoch(archive, signal);
+    const { spool } = this.#unlocked;
+    const newest = await this.#unlocked.ask(findNewestEpoch(archive, signal), signal);
 
     if (newest !== null) {
-      await this.#spool.settle(archive, newest.epoch.document.epoch, signal);
+      if (!this.#isLastWriter(newest)) await this.#giveWay(signal);
+      if (this.#unlocked.session === null) await spool.settle(archive, newest.epoch.document.epoch, signal);
 
-      if (await this.#spool.continues(archive, newest.epoch, signal)) {
-        const hasWriter = !this.#isLastWriter(newest) && (await this.#findsWriter(archive, newest, signal));
-        if (!hasWriter) await this.#spool.store(archive, newest, signal);
-        return;
+      if (await spool.continues(archive, newest.epoch, signal)) {
+        if (!this.#isLastWriter(newest) && (await this.#findsWriter(archive, newest, signal))) return;
+
+        const claim = await fenceLog(this.#context, archive, newest, signal);
+        await this.#unlocked.stopSession(signal);
+        return await spool.store(claim, signal);
       }
     }
+    if (this.#unlocked.session !== null) return await this.#unlocked.stopSession(signal);
     await this.#awaitCluster(() => cluster.present, signal);
   }
 
@@ -256,18 +250,27 @@ export class Follower {
   async #mayTakeOver(archive: Archive, newest: NewestEpoch, signal: AbortSignal): Promise<boolean> {
     if (this.#isLastWriter(newest) && this.#memory.isOwn(archive)) return true;
 
-    await this.#spool.settle(archive, newest.epoch.document.epoch, signal);
+    await this.#giveWay(signal);
+    await this.#unlocked.spool.settle(archive, newest.epoch.document.epoch, signal);
     const before = await this.#standbyCheck.beforeWatch(archive, newest, signal);
     if (before === null) return false;
     if (!(await this.#findsWriter(archive, newest, signal))) return this.#context.cluster.present !== null;
 
     if (await this.#standbyCheck.afterSign(archive, before, signal)) {
-      this.#hasStarted = true;
-      this.#show('waiting', 'this is a standby, and another follower writes');
+      this.#unlocked.hasStarted = true;
+      this.#unlocked.show('waiting', 'this is a standby, and another follower writes');
     } else {
-      this.#show('starting', 'another follower is at work, and this etcd is not known to have its history');
+      this.#unlocked.show(
+        'starting',
+        'another follower is at work, and this etcd is not known to have its history',
+      );
     }
     return false;
+  }
+
+  async #giveWay(signal: AbortSignal): Promise<void> {
+    await this.#memory.noteTermEnded();
+    await this.#unlocked.stopSession(signal);
   }
 
   /** Also if the epoch has had no writer. */
@@ -275,7 +278,7 @@ export class Follower {
     const { writer, state } = this.#context;
     if (header === null || header.writer === writer) return true;
 
-    return !this.#hasStarted && isPredecessor(header.writer, writer, state.id);
+    return !this.#unlocked.hasStarted && isPredecessor(header.writer, writer, state.id);
   }
 
   async #findsWriter(archive: Archive, { epoch }: NewestEpoch, signal: AbortSignal): Promise<boolean> {
@@ -283,8 +286,8 @@ export class Follower {
 
     const onWatch = (): void => {
       // The result of the last watch stands until this one has another.
-      if (this.#wait.state === 'waiting' || this.#wait.state === 'refused') return;
-      this.#show(
+      if (this.#unlocked.wait.state === 'waiting' || this.#unlocked.wait.state === 'refused') return;
+      this.#unlocked.show(
         'starting',
         `watching the archive for ${formatAge(WATCH_MS)}, in case another follower writes`,
       );
@@ -311,6 +314,7 @@ export class Follower {
 
   async #beginEpoch(archive: Archive, epoch: number, atMs: number, signal: AbortSignal): Promise<Claim> {
     const { cluster } = this.#context;
+    await this.#unlocked.stopSession(signal);
     const present = await this.#awaitCluster(() => cluster.present, signal);
     if (epoch === 1) await this.#memory.noteFirstEpoch(archive);
 
@@ -333,7 +337,7 @@ export class Follower {
       if (found !== null) return found;
 
       const problems = cluster.view().map(({ url, problem }) => `${url}: ${problem}`);
-      this.#show('no-member', problems.join('; '));
+      this.#unlocked.show('no-member', problems.join('; '));
       await clock.sleep(CHECK_MS, signal);
     }
   }
@@ -342,11 +346,11 @@ export class Follower {
     const { cluster, clock } = this.#context;
     const { epoch } = claim.epoch.document;
     await storePosition(this.#context, claim, signal);
-    await this.#memory.noteWriting(claim.archive, epoch);
-    this.#hasStarted = true;
+    await this.#memory.noteWriting(claim.archive, epoch, termOf(claim));
+    this.#unlocked.hasStarted = true;
     this.#standbyCheck.hasRival = false;
     this.#standbyCheck.isInDoubt = false;
-    this.#show('starting', null);
+    this.#unlocked.show('starting', null);
 
     const startMs = clock.monotonicMs();
     this.#session = new WriterSession(this.#context, claim, this.#memory, (pins) => {
@@ -355,41 +359,18 @@ export class Follower {
     const reason = await this.#session.run(signal);
     this.#lastWritten = this.#session.view();
     this.#session = null;
-    this.#spool.forget();
+    this.#unlocked.spool.forget();
     cluster.expect(null);
+    if (reason !== null || !signal.aborted) await this.#memory.noteTermEnded();
 
     this.#ended = reason === null ? null : { epoch, reason };
     const pauseMs = this.#pauses.noteSession(clock.monotonicMs() - startMs, reason !== null);
     if (pauseMs === 0) return;
 
-    this.#show('starting', `etcd’s history has changed again, so the next epoch waits ${formatAge(pauseMs)}`);
+    this.#unlocked.show(
+      'starting',
+      `etcd’s history has changed again, so the next epoch waits ${formatAge(pauseMs)}`,
+    );
     await clock.sleep(pauseMs, signal);
-  }
-
-  #onFailure(error: unknown): void {
-    if (!(error instanceof CodedError)) throw error;
-
-    // A location that has worked before is only away, for example while its mount is missing.
-    const isUnusable = this.#memory.knownArchive === null && hasCode(error, 'denied', 'unsuitable');
-    const isForeign = error instanceof FollowError && error.code !== 'other-history';
-    const isMistake = isForeign || isKeyError(error) || isUnusable;
-    if (isMistake && !this.#hasStarted) throw error;
-
-    const problem = describeError(error);
-    if (error instanceof ArchiveStoreError || error instanceof DeadlineError) this.#show('away', problem);
-    else if (hasCode(error, 'fenced', 'other-owner')) this.#show('starting', 'another follower was faster');
-    else this.#show('refused', error.hint === undefined ? problem : `${problem}. ${error.hint}`);
-  }
-
-  #show(state: PublishedArchive['state'], problem: string | null): void {
-    const { log } = this.#context;
-    const isRoutine = state === 'starting' || state === 'waiting';
-    // The endpoints' errors may differ at each probe, and `FollowedCluster` logs their changes of state.
-    const isNew = state === 'no-member' ? state !== this.#wait.state : problem !== this.#wait.problem;
-
-    if (problem !== null && isNew) {
-      log[isRoutine ? 'info' : 'warn']('the follower waits', { reason: problem });
-    }
-    this.#wait = { state, problem };
   }
 }

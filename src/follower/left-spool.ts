@@ -1,8 +1,6 @@
 import { appendStretches, settleSpool } from '../archiving/kept-spool.ts';
-import { findWriter } from '../archiving/living-writer.ts';
-import { archiveIn } from '../archiving/places.ts';
-import { ownEpochsOf } from '../archiving/takeover.ts';
-import { belongsTo, type FoundFile, readSpoolFiles, type Stretch } from '../backup/archiver/spool-files.ts';
+import { setAsideStaleSpool } from '../archiving/stale-spool.ts';
+import { type FoundFile, readSpoolFiles, type Stretch, selectAfter } from '../backup/archiver/spool-files.ts';
 import { laterOf } from '../backup/backend/revision-key.ts';
 import { completeEndPins } from '../backup/follow/end-pins.ts';
 import type { Archive, Epoch } from '../backup/log/archive.ts';
@@ -13,11 +11,8 @@ import { withDeadline } from '../base/deadline.ts';
 import { HOUR_MS } from '../base/duration.ts';
 import { describeError } from '../base/errors.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
-import { fenceLog } from './claim.ts';
-import { findNewestEpoch, type NewestEpoch } from './followed-archive.ts';
-import type { FollowerMemory } from './follower-memory.ts';
+import type { Claim } from './claim.ts';
 import type { FollowerContext } from './follower-ports.ts';
-import { setAsideStaleSpool } from './stale-spool.ts';
 
 const SETTLE_AGAIN_MS = 5_000;
 const CALL_MS_MAX = 30_000;
@@ -25,18 +20,15 @@ const CALL_MS_MAX = 30_000;
 /** What an earlier writer has left in this host's spool, while no archiver looks after it (rule F8). */
 export class LeftSpool {
   readonly #context: FollowerContext;
-  readonly #memory: FollowerMemory;
   /** The spool may hold a gigabyte, so it is read again only after a change. */
   #files: readonly FoundFile[] = [];
   #isCurrent = false;
   /** Why files are left that the archive lacks. */
   #whyKept: string | null = null;
   #settled = { tries: 0, againAtMs: 0 };
-  #copying: AbortController | null = null;
 
-  constructor(context: FollowerContext, memory: FollowerMemory) {
+  constructor(context: FollowerContext) {
     this.#context = context;
-    this.#memory = memory;
   }
 
   /** The age of its oldest revision. */
@@ -59,7 +51,6 @@ export class LeftSpool {
 
   /** Says that somebody else may have changed the spool. */
   forget(): void {
-    this.#copying?.abort();
     this.#isCurrent = false;
     this.#whyKept = null;
     this.#settled = { tries: 0, againAtMs: 0 };
@@ -105,60 +96,25 @@ export class LeftSpool {
     if (this.#files.length === 0) return false;
 
     const { position } = await findLogEnd(archive, epoch, signal);
-    return selectAfter(this.#files, epoch, position.lastRevision).length > 0;
+    return selectAfter(this.#stretches, epoch, position.lastRevision).length > 0;
   }
 
-  /** Takes the log over, and adds those revisions. The caller has seen that no other follower writes. */
-  async store(whole: Archive, newest: NewestEpoch, signal: AbortSignal): Promise<void> {
+  /** Adds those revisions to the log that the caller has taken over. */
+  async store({ archive, epoch, generation, logEnd }: Claim, signal: AbortSignal): Promise<void> {
     const context = this.#context;
     const { writer, log } = context;
-    const { archive, epoch, generation, logEnd } = await fenceLog(context, whole, newest, signal);
 
     this.forget();
     await this.#setAsideStale(archive, signal);
 
-    const stretches = selectAfter(this.#files, epoch, logEnd);
+    const stretches = selectAfter(this.#stretches, epoch, logEnd);
     if (stretches.length === 0) return;
     await appendStretches({ ...context, archive, epoch, author: { generation, writer } }, stretches, signal);
     log.info('the spool is archived, although etcd is away', { revision: String(stretches.at(-1)?.last) });
   }
 
-  /** Adds to the second location's log in the background, for as long as the first cannot take the spool. */
-  offerToCopy(signal: AbortSignal): void {
-    if (this.#files.length === 0 || this.#copying !== null) return;
-    // The spool may begin just where another history ends in the copy (rule F2).
-    if (!this.#memory.isCopyCompared) return;
-
-    this.#copying = new AbortController();
-    void this.#storeInCopy(AbortSignal.any([signal, this.#copying.signal]))
-      .catch((error: unknown) => {
-        this.#context.log.debug('cannot add the spool to the copy', { problem: describeError(error) });
-      })
-      .finally(() => {
-        this.#copying = null;
-      });
-  }
-
-  async #storeInCopy(signal: AbortSignal): Promise<void> {
-    const context = this.#context;
-    const { access, clock, log } = context;
-    const store = await access.copy?.open(signal);
-    const copy = store && (await archiveIn(store, signal));
-    const newest = copy && (await findNewestEpoch(copy, signal));
-    if (!copy || !newest || !(await this.continues(copy, newest.epoch, signal))) return;
-
-    const { epoch } = newest;
-    const number = epoch.document.epoch;
-    const watch = { archives: [copy], epoch: number, clock, onWatch: () => undefined, alwaysSigns: true };
-    if ((await findWriter(watch, signal)) !== null) return;
-
-    await this.#setAsideStale(copy, signal);
-    const { position } = await findLogEnd(copy, epoch, signal);
-    const stretches = selectAfter(this.#files, epoch, position.lastRevision);
-    if (stretches.length === 0) return;
-
-    await appendStretches({ ...context, archive: ownEpochsOf(copy, number), epoch }, stretches, signal);
-    log.info('the second backup location has the spool', { revision: String(stretches.at(-1)?.last) });
+  get #stretches(): readonly Stretch[] {
+    return this.#files.flatMap(({ stretch }) => stretch ?? []);
   }
 
   /** Rejects unless it then knows which files are left. */
@@ -175,17 +131,4 @@ export class LeftSpool {
     this.#files = found?.files ?? [];
     this.#isCurrent = true;
   }
-}
-
-/** A file that does not follow on is left out, because etcd may still have the revisions in between. */
-function selectAfter(files: readonly FoundFile[], epoch: Epoch, logEnd: bigint): readonly Stretch[] {
-  const selected: Stretch[] = [];
-
-  for (const { stretch } of files) {
-    if (stretch === null || !belongsTo(epoch, stretch)) continue;
-
-    const end = selected.at(-1)?.last ?? logEnd;
-    if (stretch.before <= end && end < stretch.last) selected.push(stretch);
-  }
-  return selected;
 }

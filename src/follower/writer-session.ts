@@ -6,6 +6,7 @@ import { checkedClient } from '../backup/follow/checked-client.ts';
 import { completeEndPins, readEndPins } from '../backup/follow/end-pins.ts';
 import { readRaftPosition } from '../backup/follow/raft-position.ts';
 import { reopenArchive } from '../backup/log/archive.ts';
+import { putSign } from '../backup/log/sign-of-life.ts';
 import type { Pin } from '../backup/log/stored-retention.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
@@ -13,11 +14,10 @@ import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { EndPin } from '../protocol/api/follower-view.ts';
 import { type Claim, storePosition } from './claim.ts';
 import { CopyWatch } from './copy-watch.ts';
-import { createFollowerHost } from './follower-host.ts';
+import { createFollowerHost, createOpening, isWatching, PASS_MS } from './follower-host.ts';
 import type { FollowerMemory } from './follower-memory.ts';
 import type { FollowerContext } from './follower-ports.ts';
 
-const PASS_MS = 1_000;
 /** How often the Raft position and the pins are renewed, unless the store bills each request. */
 const RENEW_MS = 5_000;
 const STORE_MS_MAX = 30_000;
@@ -57,7 +57,8 @@ export class WriterSession {
       copy: copy && { ...copy, retain: this.#retainCopy },
     };
     const checked = { ...context, access };
-    this.upkeep = new Upkeep(checked, createFollowerHost(checked, claim));
+    const host = createFollowerHost(checked, claim.epoch.document, createOpening(checked, claim));
+    this.upkeep = new Upkeep(checked, host);
   }
 
   /**
@@ -74,7 +75,8 @@ export class WriterSession {
     ]);
 
     while (!signal.aborted && !this.#isFenced && this.#divergence === null) {
-      this.#addPass(this.#isWatching ? 'living' : null);
+      const archiver = this.upkeep.feeder ?? this.upkeep.archive.archiver;
+      this.#addPass(isWatching(this.#context.cluster, archiver) ? 'living' : null);
       await clock.sleep(PASS_MS, signal);
     }
 
@@ -109,17 +111,11 @@ export class WriterSession {
     return this.#isReplaced || this.upkeep.archive.phase === 'stopped';
   }
 
-  /** A writer that has lost its members must fall silent, so that a standby takes over (rule F4). */
-  get #isWatching(): boolean {
-    const archiver = this.upkeep.feeder ?? this.upkeep.archive.archiver;
-    const watched = archiver?.status().memberUrl;
-    return this.#context.cluster.members.some(({ url }) => url === watched);
-  }
-
   #addPass(sign: ClusterFacts['sign']): void {
-    const { archiveId, epoch } = this.#claim.epoch.document;
-    const { members, revision } = this.#context.cluster;
-    const facts = { archiveId, epoch, hasData: true, members, revision, sign };
+    const { archiveId, epoch, clusterId } = this.#claim.epoch.document;
+    const { members, revision, end } = this.#context.cluster;
+    const position = end?.position ?? undefined;
+    const facts = { archiveId, epoch, clusterId, position, hasData: true, members, revision, sign };
 
     this.upkeep.shared.passes.add(facts);
     this.upkeep.afterPass(facts);
@@ -127,9 +123,24 @@ export class WriterSession {
 
   /** The last sign lets a standby take over at once. */
   async #resign(): Promise<void> {
-    await this.#tryStore(LAST_STORE_MS_MAX, new AbortController().signal, async (within) => {
+    const { signal } = new AbortController();
+    const { copy, feeder } = this.upkeep;
+    const problem = await this.#tryStore(LAST_STORE_MS_MAX, signal, async (within) => {
       await this.#renewPosition(within);
       this.#addPass(this.#isFenced ? null : 'ended');
+    });
+    if (problem === null || feeder === undefined) return;
+
+    // Without the first location, only the second is known to be this follower's. The next process then feeds it at once.
+    this.#addPass(null);
+    await this.#tryStore(LAST_STORE_MS_MAX, signal, async (within) => {
+      const sign = {
+        epoch: this.#claim.epoch.document.epoch,
+        atMs: this.#context.clock.wallMs(),
+        hasEnded: true,
+      };
+      const opened = await copy?.place.open(within);
+      if (opened) await putSign(opened, sign, within);
     });
   }
 

@@ -238,6 +238,8 @@ export interface ObservedArchive {
   readonly archivedRevision: string;
   /** Whether only the copy holds that revision, because the archive takes no writes. */
   readonly isOnlyInCopy?: boolean;
+  /** Whether the copy has it from a scheduler that has never opened the archive's log, which is the lock. */
+  readonly isUnlocked?: boolean;
   /** The last revision in the spool. Absent if the spool is empty. */
   readonly spooledRevision?: string | undefined;
   /** For how long the cluster has had a revision that is not archived. Default 0. */

@@ -57,8 +57,8 @@ export interface Modules {
     addEmptySegments(options: unknown, count: number, signal: AbortSignal): Promise<bigint>;
   };
   'src/follower/follower-host.ts': { withCheckedFulls(context: unknown, opened: object): object };
-  'src/follower/left-spool.ts': { selectAfter(): readonly unknown[] };
-  'src/follower/stale-spool.ts': typeof import('../../src/follower/stale-spool.ts');
+  'src/backup/archiver/spool-files.ts': typeof import('../../src/backup/archiver/spool-files.ts');
+  'src/archiving/stale-spool.ts': typeof import('../../src/archiving/stale-spool.ts');
   'src/follower/standby-check.ts': { findRefusal(): Error | null };
   'src/framework/mesos/maintenance-window.ts': typeof import('../../src/framework/mesos/maintenance-window.ts');
   'src/framework/mesos/mesos-view.ts': { withoutReturned(view: MesosView): MesosView['answered'] };

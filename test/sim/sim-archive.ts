@@ -49,6 +49,8 @@ export interface SimArchive {
   isReadable(host: string): boolean;
   /** The schedulers' spools, by host. */
   readonly spools: Map<string, MemoryArchiveStore>;
+  /** 0 if they have none. */
+  readonly spoolBytesMax: number;
   /** The storage of `--archive-copy`. */
   readonly copy: SimArchive | null;
   /** Undoes all injected failures, also those of the copy. */
@@ -110,6 +112,7 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
   };
   const spoolBytesMax = random.pick([1_000, 1_000_000]);
   const spools = new Map<string, MemoryArchiveStore>();
+  const bookmarks = new WeakMap<object, MemoryArchiveStore>();
   let storage = createMemoryArchiveStore({ grows });
   let before: MemoryArchiveStore | null = null;
   let isFull = false;
@@ -228,6 +231,14 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
     return { ...store, remove };
   };
 
+  /** The bookmark is lost together with the spool. */
+  const bookmarksOn = (host: string): ArchiveStore => {
+    const spool = spools.get(host) ?? {};
+    const store = bookmarks.get(spool) ?? createMemoryArchiveStore();
+    bookmarks.set(spool, store);
+    return store;
+  };
+
   const putBack = () => {
     storage = before ?? storage;
     before = null;
@@ -246,7 +257,10 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
       },
       connect: (url) => streams.connect(host, url),
       createSnapshotFile: () => createMemoryWorkDirectory().newFile('full'),
-      openSpool: () => Promise.resolve(isSpooled ? { store: spoolOn(host), bytesMax: spoolBytesMax } : null),
+      openSpool: () =>
+        Promise.resolve(
+          isSpooled ? { store: spoolOn(host), bytesMax: spoolBytesMax, bookmarks: bookmarksOn(host) } : null,
+        ),
       limits,
       fullSchedule: scheduleOf('0 * * * *'),
       retain: async (archive, confirmedMs, signal) =>
@@ -286,6 +300,7 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
     isReadable: (host) =>
       ailment === null && network.reachable(host, address) && network.reachable(address, host),
     spools,
+    spoolBytesMax: isSpooled ? spoolBytesMax : 0,
     copy,
     heal: () => {
       copy?.heal();

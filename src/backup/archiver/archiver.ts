@@ -21,7 +21,7 @@ import { RestoreTester, type RestoreTesterOptions, type VerificationOptions } fr
 import { type ArchiveSource, RevisionWatcher, type RevisionWatcherOptions } from './revision-watcher.ts';
 import { Shutdown } from './shutdown.ts';
 import type { Spool, SpoolStorage } from './spool.ts';
-import type { Stretch } from './spool-files.ts';
+import { type Stretch, withoutLogged } from './spool-files.ts';
 import { openSpool } from './spool-recovery.ts';
 import { StoreRetry, type StoreRetryOptions } from './store-retry.ts';
 import { Timekeeper } from './timekeeper.ts';
@@ -89,6 +89,8 @@ export interface ArchiverOptions {
    * archiver reports the error in its status and buffers revisions only in memory.
    */
   readonly spool: (() => Promise<SpoolStorage | null>) | null;
+  /** Called once the log is this archiver's, before the spool is opened. It is repeated like the opening of the log. */
+  readonly onLocked?: (() => Promise<void>) | undefined;
   readonly onMissing?: StoreRetryOptions['onMissing'];
   readonly onLoss?: FullTakerOptions['onLoss'];
   /** The schedule for full backups. If `null`, they are taken only on request or when the archive requires one. */
@@ -301,6 +303,7 @@ class RunningArchiver implements Archiver {
     try {
       await this.#tester.sync();
       await this.#fulls.load(log, this.#shutdown.stopping);
+      await this.#options.onLocked?.();
       return log;
     } catch (error) {
       await log.close().catch(() => undefined);
@@ -369,7 +372,9 @@ class RunningArchiver implements Archiver {
   async #write(log: LogWriter, entry: LogEntry): Promise<boolean> {
     const bytesBefore = log.writtenBytes;
     const isWritten = await this.#store.persist('log', async () => {
-      await log.writeEntry(entry);
+      const gap = entry.kind === 'gap' ? withoutLogged(entry.gap, log.position.lastRevision) : null;
+      if (entry.kind !== 'gap') await log.writeEntry(entry);
+      else if (gap !== null) await log.writeGap(gap);
       return true;
     });
     this.#fulls.noteWritten(log.writtenBytes - bytesBefore, log.position.lastRevision);

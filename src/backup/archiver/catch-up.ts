@@ -25,7 +25,8 @@ export interface CatchUpOptions {
   readonly members: (signal: AbortSignal) => Promise<readonly ArchiveSource[]>;
   readonly connect: (url: string) => StreamClient;
   readonly createSnapshotFile?: CreateSnapshotFile | undefined;
-  readonly fulls: Pick<FullTaker, 'takeAlong'>;
+  /** Makes a full backup of the same snapshot. */
+  readonly fulls?: Pick<FullTaker, 'takeAlong'>;
   readonly limits: Pick<ArchiverLimits, 'backlogMin' | 'waitingBytesMax'>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -100,11 +101,12 @@ export class CatchUp implements BacklogReader {
     try {
       const continuesLog = (await client.continuesAfter?.(next - 1n, signal)) ?? true;
       await snapshot.startSaving();
-      backup = fulls.takeAlong(
+      const taking = fulls?.takeAlong(
         { status, stream: snapshot, startedAtMs: clock.wallMs() },
         `revisions ${span.from} to ${span.to} were missed`,
         stopping,
       );
+      backup = taking ?? backup;
 
       const backend = await openSaved(await orAborted(signal, snapshot.saved()), BigInt(status.revision));
       await noteLastRevision(backend, client);

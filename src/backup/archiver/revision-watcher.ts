@@ -8,7 +8,7 @@ import type { Gap } from '../format/documents.ts';
 import type { RevisionEvents } from '../format/events.ts';
 import type { LeaseGrants } from './lease-grants.ts';
 import type { Arrival, LogQueue } from './log-queue.ts';
-import type { Timekeeper } from './timekeeper.ts';
+import type { RevisionPoller } from './revision-poller.ts';
 import { createWatchAssembly, type WatchEnding } from './watch-assembly.ts';
 
 /** An etcd member that the archiver can watch. */
@@ -52,7 +52,7 @@ export interface RevisionWatcherOptions {
   /** If set, revisions reach the queue through it, and the TTLs of their leases follow. */
   readonly leases?: Pick<LeaseGrants, 'addRevisions' | 'clear'>;
   /** If set, it learns the member's revision before each watch, and dates the revisions. */
-  readonly times?: Pick<Timekeeper, 'readStatus' | 'periods'>;
+  readonly times?: Pick<RevisionPoller, 'readStatus' | 'periods'>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Called when revisions are missing, after the gap has been added to the queue. */

@@ -8,28 +8,61 @@ import type { WatchMark } from '../log/watch-mark.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../store/store-port.ts';
 import type { SpoolFile } from './spool.ts';
 
+export type EpochName = Pick<SegmentHeader, 'archiveId' | 'epoch' | 'clusterId'>;
+
+/** Names the writer of the files that are spooled without the lock. */
+export const UNLOCKED_WRITER = 'unlocked';
+
 /** A stretch of an epoch's log that waits in a spool file or in memory. */
-export interface Stretch extends Pick<SegmentHeader, 'archiveId' | 'epoch' | 'clusterId'> {
+export interface Stretch extends EpochName {
   /** The gap that the stretch follows. */
   readonly gap: Gap | null;
   /** It has every revision after this one, up to `last`. */
   readonly after: bigint;
   readonly last: bigint;
+  /**
+   * Set if it was spooled without the lock. Only a log that has passed this revision shares a write with the spool, and so
+   * can be seen to have the same history (rule F11).
+   */
+  readonly joinsAfter?: bigint | undefined;
+  /** For a file, the revision before its gap. */
+  readonly before?: bigint | undefined;
   /** Yields the same batches and proofs on every call, or throws an {@link ArchiveStoreError}. */
   entries(signal: AbortSignal): AsyncIterable<LogEntry> | Iterable<LogEntry>;
 }
 
 export interface FoundFile extends SpoolFile {
-  /** What can be read of the file, and the revision before its gap. */
-  readonly stretch: (Stretch & { readonly before: bigint }) | null;
+  /** What can be read of the file. */
+  readonly stretch: Stretch | null;
   /** Why the rest cannot be read. An entry that a crash has cut off is no problem. */
   readonly problem: string | null;
   /** What its last revision shows: the cluster had no later one before that was written. */
   readonly mark: WatchMark | null;
 }
 
-export function belongsTo({ document }: Epoch, { archiveId, epoch, clusterId }: Stretch): boolean {
-  return archiveId === document.archiveId && epoch === document.epoch && clusterId === document.clusterId;
+export function belongsTo({ document }: Epoch, stretch: Stretch): boolean {
+  return isOfEpoch(document, stretch);
+}
+
+export function isOfEpoch(name: EpochName, { archiveId, epoch, clusterId }: Stretch): boolean {
+  return archiveId === name.archiveId && epoch === name.epoch && clusterId === name.clusterId;
+}
+
+/** Whether a log that ends at `end` may take the stretch, unless their writes differ. */
+export function mayJoin({ joinsAfter }: Stretch, end: bigint): boolean {
+  return joinsAfter === undefined || end > joinsAfter;
+}
+
+/** Leaves out a stretch that does not follow on, because etcd may still have the revisions in between. */
+export function selectAfter(stretches: readonly Stretch[], epoch: Epoch, logEnd: bigint): readonly Stretch[] {
+  const selected: Stretch[] = [];
+
+  for (const stretch of stretches) {
+    const end = selected.at(-1)?.last ?? logEnd;
+    const followsOn = (stretch.before ?? stretch.after) <= end && end < stretch.last;
+    if (belongsTo(epoch, stretch) && followsOn && mayJoin(stretch, end)) selected.push(stretch);
+  }
+  return selected;
 }
 
 /** Reads the spool's files, oldest first, and changes nothing. `others` are the names of all other files. */
@@ -71,7 +104,12 @@ async function readFile(store: ArchiveStore, key: string, signal: AbortSignal): 
   }
   if (header === null) return { ...file, stretch: null, problem, mark };
   const { archiveId, epoch, clusterId, gap, firstRevision, previous } = header;
-  const revisions = { before: BigInt(previous.lastRevision), after: BigInt(firstRevision) - 1n, last };
+  const revisions = {
+    before: BigInt(previous.lastRevision),
+    after: BigInt(firstRevision) - 1n,
+    last,
+    joinsAfter: header.writer === UNLOCKED_WRITER ? BigInt(header.base) : undefined,
+  };
   const entries = (within: AbortSignal): AsyncIterable<LogEntry> => entriesOf(store, file, last, within);
   return { ...file, problem, mark, stretch: { archiveId, epoch, clusterId, gap, ...revisions, entries } };
 }
@@ -101,4 +139,10 @@ export function gapBefore({ gap, after }: Stretch, end: bigint): Gap | null {
   return after > end
     ? { reason: gap?.reason ?? 'compacted', from: String(end + 1n), to: String(after) }
     : null;
+}
+
+/** A spool that begins before the log's end may have missed revisions that the log has. `null` if the log has all. */
+export function withoutLogged(gap: Gap, end: bigint): Gap | null {
+  if (gap.reason !== 'compacted' || BigInt(gap.from) > end) return gap;
+  return BigInt(gap.to) > end ? { ...gap, from: String(end + 1n) } : null;
 }

@@ -7,7 +7,7 @@ import { type Archive, type Epoch, lineageOf } from '../log/archive.ts';
 import { findLogEnd } from '../log/log-end.ts';
 import { laterOf, newSegmentHeader } from '../log/log-segments.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../store/store-port.ts';
-import { belongsTo, gapBefore, type Stretch } from './spool-files.ts';
+import { belongsTo, gapBefore, mayJoin, type Stretch } from './spool-files.ts';
 
 interface AddedSegment {
   readonly header: SegmentHeader;
@@ -36,6 +36,7 @@ export async function withWaiting(
   let previous = end.position;
   let base = BigInt(end.header?.base ?? previous.lastRevision);
   for (const stretch of stretches) {
+    if (!mayJoin(stretch, previous.lastRevision)) continue;
     const gap = gapBefore(stretch, previous.lastRevision);
     if (gap === null && stretch.last <= previous.lastRevision) continue;
     const sequence = end.nextSequence + added.size;

@@ -1,7 +1,8 @@
 import type { Gap } from '../format/documents.ts';
+import type { SegmentAuthor } from '../log/log-segments.ts';
 import type { WatchMark } from '../log/watch-mark.ts';
 import { Spool, type SpoolOptions } from './spool.ts';
-import { belongsTo, type FoundFile, readSpoolFiles } from './spool-files.ts';
+import { belongsTo, type FoundFile, mayJoin, readSpoolFiles, withoutLogged } from './spool-files.ts';
 
 const NAMES_SHOWN_MAX = 3;
 
@@ -20,7 +21,7 @@ interface OpenedSpool {
  * @param archived the last revision in the archive
  */
 export async function openSpool(
-  options: SpoolOptions,
+  options: SpoolOptions & SegmentAuthor,
   archived: bigint,
   signal: AbortSignal,
 ): Promise<OpenedSpool> {
@@ -32,9 +33,10 @@ export async function openSpool(
   for (const file of files) {
     const { stretch } = file;
     if (stretch === null || !belongsTo(epoch, stretch)) continue;
-    const { before, gap } = stretch;
+    const { before = stretch.after, gap } = stretch;
     if (last === null ? before > archived || stretch.last <= archived : before !== last) continue;
-    if (gap !== null && BigInt(gap.to) > archived) gaps.push(gap);
+    if (!mayJoin(stretch, last ?? archived)) continue;
+    if (gap !== null && BigInt(gap.to) > archived) gaps.push(withoutLogged(gap, archived) ?? gap);
     queued.push(file);
     ({ last } = stretch);
   }

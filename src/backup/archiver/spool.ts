@@ -4,7 +4,7 @@ import { ArchiveError } from '../errors.ts';
 import { batchSizeBytes } from '../format/batch.ts';
 import { createSegmentEncoder, readUnjoined, type SegmentEncoder } from '../format/segment.ts';
 import type { SegmentItem } from '../format/segment-items.ts';
-import { newSegmentHeader, type SegmentAuthor } from '../log/log-segments.ts';
+import { type HeaderAuthor, laterOf, newSegmentHeader } from '../log/log-segments.ts';
 import type { LogEntry } from '../log/log-writer.ts';
 import { type ArchiveStore, ArchiveStoreError, type GrowingObject } from '../store/store-port.ts';
 
@@ -12,9 +12,13 @@ export interface SpoolStorage {
   /** A dedicated local store that supports appending. The store is encrypted if the archive is encrypted. */
   readonly store: ArchiveStore;
   readonly bytesMax: number;
+  /** Keeps the `Bookmark`. It is a store apart, because the spool is empty while the archive is up to date. */
+  readonly bookmarks?: ArchiveStore | undefined;
 }
 
-export interface SpoolOptions extends SegmentAuthor {
+export interface SpoolOptions extends HeaderAuthor {
+  /** Given by a writer without the lock, for the first of its files. See `Stretch.joinsAfter`. */
+  readonly unlocked?: { readonly joinsAfter: bigint; readonly isRaisedByGap: boolean };
   readonly storage: SpoolStorage;
   readonly logger: Logger;
 }
@@ -50,6 +54,7 @@ export class Spool {
   readonly #files: SpoolFile[];
   #lastRevision: bigint | null;
   #nextNumber: number;
+  #joinsAfter: bigint | undefined;
   #writing: OpenFile | null = null;
   /** The reader for the oldest file. */
   #reading: AsyncGenerator<SegmentItem, void, undefined> | null = null;
@@ -65,6 +70,7 @@ export class Spool {
     this.#options = options;
     this.#files = [...queued];
     this.#lastRevision = lastRevision;
+    this.#joinsAfter = options.unlocked?.joinsAfter;
     this.#nextNumber = Math.max(Number(queued.at(-1)?.key ?? 0), Number(kept.at(-1)?.key ?? 0)) + 1;
     for (const { key, sizeBytes } of kept) this.kept.set(key, sizeBytes);
   }
@@ -135,20 +141,23 @@ export class Spool {
   }
 
   async #beginFile(entry: LogEntry, before: bigint): Promise<OpenFile> {
-    const { epoch, storage } = this.#options;
+    const { epoch, storage, unlocked } = this.#options;
     const { growing } = storage.store;
     if (growing === null)
       throw new ArchiveStoreError(
         'unsuitable',
         'the spool requires storage that supports appending to files',
       );
+    const gap = entry.kind === 'gap' ? entry.gap : null;
+    if (unlocked?.isRaisedByGap) this.#joinsAfter = laterOf(this.#joinsAfter ?? 0n, gap);
+
     const sequence = this.#nextNumber;
     this.#nextNumber += 1;
     const header = newSegmentHeader(this.#options, {
       sequence,
       previous: { sequence: sequence - 1, hash: epoch.hash, lastRevision: before },
-      gap: entry.kind === 'gap' ? entry.gap : null,
-      base: before,
+      gap,
+      base: this.#joinsAfter ?? before,
       lineage: null,
     });
     const encoder = createSegmentEncoder(header);

@@ -7,7 +7,7 @@ import { readSideDocument } from '../log/side-document.ts';
 
 const FORMAT = 'etcd-mesos raft';
 
-const positionSchema = z.strictObject({ term: uint64Text, index: uint64Text, revision: uint64Text });
+export const positionSchema = z.strictObject({ term: uint64Text, index: uint64Text, revision: uint64Text });
 /** The last entry that a member had applied after a linearizable read, and its revision then. */
 export type RaftPosition = z.infer<typeof positionSchema>;
 

@@ -27,8 +27,14 @@ export interface SegmentAuthor {
   readonly clock: Clock;
 }
 
+/** What a header says of its author. */
+export interface HeaderAuthor extends Omit<SegmentAuthor, 'archive' | 'epoch'> {
+  readonly archive: Pick<Archive, 'id' | 'format'>;
+  readonly epoch: Pick<Epoch, 'hash'> & { readonly document: Pick<Epoch['document'], 'epoch' | 'clusterId'> };
+}
+
 export function newSegmentHeader(
-  { archive, epoch, generation, writer, clock }: SegmentAuthor,
+  { archive, epoch, generation, writer, clock }: HeaderAuthor,
   segment: {
     readonly sequence: number;
     /** The current end of the log, which the new segment links to. */

@@ -15,7 +15,7 @@ export interface SideDocument<T> {
 
 /** Reads a document that no restore needs, so that its damage stops nothing. Rejects if the store fails. */
 export async function readSideDocument<T>(
-  { store }: Archive,
+  { store }: Pick<Archive, 'store'>,
   key: string,
   schema: z.ZodType<T>,
   signal: AbortSignal,

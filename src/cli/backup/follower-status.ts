@@ -1,4 +1,5 @@
 import { archiveSummary } from '../../assessment/archive-status.ts';
+import { copySummary } from '../../assessment/copy-status.ts';
 import { formatAge } from '../../base/duration.ts';
 import { command, type Message, readMessage, sentences } from '../../base/message.ts';
 import { printableAll } from '../../base/printable-text.ts';
@@ -43,6 +44,8 @@ function renderFollower(status: FollowerStatus, paint: Paint): string {
     lines.push(
       `spool    ${formatBytes(archive.spooledBytes)} on this host, up to revision ${archive.seenRevision}`,
     );
+  if (role !== 'writer' && archive.copy)
+    lines.push(`second   ${paintPhrase(copySummary(archive.copy), paint)}`);
 
   for (const warning of status.warnings)
     lines.push(sentences`${paint(warning.code, 'yellow')}: ${readMessage(warning)}`);

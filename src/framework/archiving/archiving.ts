@@ -195,6 +195,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
     return {
       archivedRevision: String(laterOf(archived, copied)),
       ...(copied > archived && { isOnlyInCopy: true }),
+      ...(copied > 0n && !numbers?.archivedRevision && { isUnlocked: true }),
       verifiedFull: this.#upkeep.shared.fulls.newest,
       spooledRevision: numbers?.spooledRevision?.toString(),
       lagMs: this.#upkeep.archive.lag.behindMs(numbers?.archivedRevision ?? 0n),

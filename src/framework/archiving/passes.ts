@@ -76,6 +76,7 @@ export function deriveFacts(
   return {
     archiveId: record.archive?.id ?? null,
     epoch: record.epoch.number,
+    clusterId: record.epoch.clusterId,
     hasData,
     members: sourcesOf(pass),
     revision: clusterRevisionOf(pass),

@@ -10,6 +10,9 @@ export const ARCHIVE_MS_MAX = 10_000;
 /** Returns `revision`, or the last one that the archive or the spool holds if that is lower. */
 export function heldRevisionOf({ seen: { archive } }: Pass, revision: string): string {
   if (archive === null) return revision;
+  // Rule F11: the archive has yet to catch up, and may belong to another writer by now.
+  if (archive.isUnlocked === true) return '0';
+
   const held = highestUint64([archive.archivedRevision, archive.spooledRevision ?? '0']);
   return compareUint64(held, revision) < 0 ? held : revision;
 }

@@ -31,7 +31,14 @@ import { makeDirectory } from '../machine/make-directory.ts';
 import { StartError } from '../start-error.ts';
 import { overlap } from './copy-archive.ts';
 import { openDirectoryArchiveStore } from './directory-archive-store.ts';
-import { type LocationOptions, openerOf, placeOf, policyOf, SPOOL_DIRECTORY } from './scheduler-places.ts';
+import {
+  BOOKMARK_DIRECTORY,
+  type LocationOptions,
+  openerOf,
+  placeOf,
+  policyOf,
+  SPOOL_DIRECTORY,
+} from './scheduler-places.ts';
 import { createSnapshotFile } from './snapshot-file.ts';
 
 interface UpkeepOptions extends LocationOptions, Pick<SchedulerOptions, 'stateDir' | 'quotaBytes'> {
@@ -123,6 +130,7 @@ export async function createArchiveAccess(
       return {
         store: sealedStore(store, key ?? sandboxKey?.() ?? null),
         bytesMax: options.archiveSpoolBytes,
+        bookmarks: await openDirectoryArchiveStore(path.join(options.stateDir, BOOKMARK_DIRECTORY)),
       };
     },
     isSpoolInSandbox: sandboxKey !== null,
@@ -184,7 +192,12 @@ function upkeepOf(
 
 /** Removes the spool and verification files from the state directory. This is idempotent. */
 export async function removeArchivingFiles({ stateDir }: Pick<SchedulerOptions, 'stateDir'>): Promise<void> {
-  for (const name of [SPOOL_DIRECTORY, PREVIEW_DIRECTORY, ...Object.values(TEST_DIRECTORIES).flat()]) {
+  for (const name of [
+    SPOOL_DIRECTORY,
+    BOOKMARK_DIRECTORY,
+    PREVIEW_DIRECTORY,
+    ...Object.values(TEST_DIRECTORIES).flat(),
+  ]) {
     await rm(path.join(stateDir, name), { recursive: true, force: true });
   }
 }

@@ -28,6 +28,7 @@ export type LocationOptions = Pick<SchedulerOptions, keyof SchedulerOptions & `a
 
 /** The spool's folder in the state directory. */
 export const SPOOL_DIRECTORY = 'spool';
+export const BOOKMARK_DIRECTORY = 'bookmark';
 
 const CALL_MS_MAX = 30_000;
 /** The start waits this long to learn whether a path is a file. */

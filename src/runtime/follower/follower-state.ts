@@ -13,6 +13,14 @@ const recordSchema = z.object({
     archive: z.object({ id: z.string(), place: z.string() }).nullable(),
     // Release 0.8 writes neither, and ignores both.
     followed: z.object({ archiveId: z.string(), epoch: z.number().int() }).optional(),
+    term: z
+      .object({
+        generation: z.number().int(),
+        clusterId: z.string(),
+        archiveCreatedAtMs: z.number(),
+        epochCreatedAtMs: z.number(),
+      })
+      .nullish(),
     foreignArchiveId: z.string().optional(),
     copyUncheckedSince: z.enum(['creation', 'claim']).optional(),
   }),

@@ -44,7 +44,7 @@ const BUGS: readonly Mutant[] = [
     about: 'spooled writes that a restore has undone join the log that another follower has continued (F2)',
     fault: 'stale spool',
     replace: {
-      'src/follower/stale-spool.ts': { setAsideStaleSpool: () => () => Promise.resolve() },
+      'src/archiving/stale-spool.ts': { setAsideStaleSpool: () => () => Promise.resolve() },
     },
   },
   {
@@ -71,7 +71,7 @@ const BUGS: readonly Mutant[] = [
     name: 'follower-spool-waits-for-etcd',
     about: 'a follower archives its spool only once etcd is back (F8)',
     fault: 'spool without etcd',
-    replace: { 'src/follower/left-spool.ts': { selectAfter: () => () => [] } },
+    replace: { 'src/backup/archiver/spool-files.ts': { selectAfter: () => () => [] } },
   },
   {
     name: 'follower-fences-once',

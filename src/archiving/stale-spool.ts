@@ -1,36 +1,50 @@
-import { lookAtSpool } from '../archiving/places.ts';
 import { belongsTo, readSpoolFiles, type Stretch } from '../backup/archiver/spool-files.ts';
 import { laterOf } from '../backup/backend/revision-key.ts';
 import { readHistoryEnd, readLoggedUpTo } from '../backup/follow/history-end.ts';
 import { type EtcdEvent, readEvent } from '../backup/format/events.ts';
-import { type Archive, scanEpochs } from '../backup/log/archive.ts';
-import type { FollowerContext } from './follower-ports.ts';
+import { type Archive, type Epoch, scanEpochs } from '../backup/log/archive.ts';
+import { lookAtSpool } from './places.ts';
+import type { ArchivingOptions } from './shared.ts';
+
+type StaleSpoolOptions = Pick<ArchivingOptions, 'access' | 'clock' | 'ids' | 'log'>;
 
 /**
- * No other follower can see this one's spool. So another may have continued the log after a restore that undid only the
- * spooled writes. Those must never join that log (rule F2). They may be the last copy, so their files are only renamed.
+ * Rule F2. A spool has another history than the log if etcd was restored before it was spooled without the lock, or if
+ * another follower has continued the log after a restore that undid only the spooled writes. It must never join that log.
+ * It may be the last copy, so its files are only renamed.
+ * @param only.onlyAfterUnlocked whether the files that were written with the lock are known to fit
  */
 export async function setAsideStaleSpool(
-  context: FollowerContext,
+  options: StaleSpoolOptions,
   archive: Archive,
   signal: AbortSignal,
+  { onlyAfterUnlocked } = { onlyAfterUnlocked: false },
 ): Promise<void> {
-  const { stretches } = await lookAtSpool(context.access, context.clock, signal);
-  if (stretches.length === 0) return;
+  const { stretches } = await lookAtSpool(options.access, options.clock, signal);
+  if (!stretches.some(({ joinsAfter }) => !onlyAfterUnlocked || joinsAfter !== undefined)) return;
 
   for (const epoch of (await scanEpochs(archive, signal)).sound) {
-    const isInEpoch = (stretch: Stretch): boolean => belongsTo(epoch, stretch);
-    const own = stretches.filter(isInEpoch);
-    if (own.length === 0) continue;
-
-    // The log may end within the spool, or have passed it long ago.
-    const spoolEnd = { epoch: epoch.document.epoch, revision: own.map(({ last }) => last).reduce(laterOf) };
-    const { events: atLogEnd } = await readHistoryEnd(archive, spoolEnd.epoch, signal);
-    const atSpoolEnd = await readLoggedUpTo(archive, spoolEnd, signal);
-
-    const archived = [...atLogEnd, ...atSpoolEnd].map(readEvent);
-    if (await contradicts(own, archived, signal)) await renameFiles(context, isInEpoch, signal);
+    if (await contradictsArchive(archive, epoch, stretches, signal))
+      await renameFiles(options, (stretch) => belongsTo(epoch, stretch), signal);
   }
+}
+
+/** Whether the epoch's stretches have other writes than the archive. Changes nothing. */
+export async function contradictsArchive(
+  archive: Archive,
+  epoch: Epoch,
+  stretches: readonly Stretch[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const own = stretches.filter((stretch) => belongsTo(epoch, stretch));
+  if (own.length === 0) return false;
+
+  // The log may end within the spool, or have passed it long ago.
+  const spoolEnd = { epoch: epoch.document.epoch, revision: own.map(({ last }) => last).reduce(laterOf) };
+  const { events: atLogEnd } = await readHistoryEnd(archive, spoolEnd.epoch, signal);
+  const atSpoolEnd = await readLoggedUpTo(archive, spoolEnd, signal);
+
+  return await contradicts(own, [...atLogEnd, ...atSpoolEnd].map(readEvent), signal);
 }
 
 async function contradicts(
@@ -62,7 +76,7 @@ async function* readEvents(stretch: Stretch, signal: AbortSignal): AsyncGenerato
 }
 
 async function renameFiles(
-  { access, ids, log }: FollowerContext,
+  { access, ids, log }: StaleSpoolOptions,
   isStale: (stretch: Stretch) => boolean,
   signal: AbortSignal,
 ): Promise<void> {

@@ -1,0 +1,45 @@
+import * as z from 'zod';
+import { uint64Text } from '../../protocol/identifiers.ts';
+import { positionSchema } from '../follow/raft-position.ts';
+import { encodeDocument } from '../format/documents.ts';
+import { readSideDocument } from '../log/side-document.ts';
+import type { SpoolStorage } from './spool.ts';
+
+const KEY = 'bookmark.json';
+const FORMAT = 'etcd-mesos bookmark';
+
+const bookmarkSchema = z.object({
+  archiveId: z.string(),
+  epoch: z.number().int(),
+  clusterId: z.string(),
+  /** The log has at least reached this revision. */
+  revision: uint64Text,
+  /** No later revision was written before this time. */
+  atMs: z.number(),
+  /** A follower's. */
+  position: positionSchema.optional(),
+});
+/** Tells a service that starts while its first location is away where to begin the spool (rule F11). */
+export type Bookmark = z.infer<typeof bookmarkSchema>;
+
+const documentSchema = z.object({ format: z.literal(FORMAT), bookmark: bookmarkSchema });
+
+/** Returns `null` if it is absent, damaged, or about another epoch. Rejects if the disk fails. */
+export async function readBookmark(
+  { bookmarks: store }: SpoolStorage,
+  { archiveId, epoch }: Pick<Bookmark, 'archiveId' | 'epoch'>,
+  signal: AbortSignal,
+): Promise<Bookmark | null> {
+  const found = store && (await readSideDocument({ store }, KEY, documentSchema, signal));
+  const bookmark = found?.document?.bookmark;
+
+  return bookmark?.archiveId === archiveId && bookmark.epoch === epoch ? bookmark : null;
+}
+
+export async function putBookmark(
+  { bookmarks }: SpoolStorage,
+  bookmark: Bookmark,
+  signal: AbortSignal,
+): Promise<void> {
+  await bookmarks?.put(KEY, encodeDocument({ format: FORMAT, bookmark }), { ifAbsent: false, signal });
+}
