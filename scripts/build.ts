@@ -25,7 +25,13 @@ const freshDirectory = path.join(root, `.cache/dist-${process.pid}`);
 /** The program that an installed package adds to PATH. */
 const LAUNCHER = 'src/cli/launcher.sh';
 /** The files that determine the content of dist/. */
-const SOURCES = ['src/**/*.ts', LAUNCHER, 'package-lock.json', 'scripts/build.ts', 'scripts/bundle*.ts'];
+const SOURCES = [
+  'src/**/*.{ts,json}',
+  LAUNCHER,
+  'package-lock.json',
+  'scripts/build.ts',
+  'scripts/bundle*.ts',
+];
 
 const ENTRY = 'src/cli/etcd-mesos.ts';
 /** The entry imports one of two programs, which are bundled separately. */

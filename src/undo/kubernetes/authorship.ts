@@ -26,23 +26,23 @@ const SYSTEM_MANAGER =
   /^(kube-(apiserver|controller-manager|scheduler)|kubelet|k3s|clusterrole-aggregation-controller|api-priority-and-fairness.*)$/;
 
 export function readAuthorship(object: ObjectKey, stored: Fields): Authorship {
-  let content = stored.checksum(0, hasStatus(object) ? ['metadata:1', 'status:3'] : ['metadata:1']);
-  for (const label of stored.each('metadata:1.labels:11')) content = label.checksum(content);
+  let content = stored.checksum(0, hasStatus(object) ? ['metadata', 'status'] : ['metadata']);
+  for (const label of stored.each('metadata.labels')) content = label.checksum(content);
   // Annotations are one object in JSON, and a list of pairs in protobuf.
-  for (const annotation of stored.each('metadata:1.annotations:12'))
-    if (!COUNTERS.includes(annotation.texts('key:1')[0] ?? ''))
+  for (const annotation of stored.each('metadata.annotations'))
+    if (!COUNTERS.includes(annotation.texts('key')[0] ?? ''))
       content = annotation.checksum(content, COUNTERS);
 
-  const generation = Number(stored.texts('metadata:1.generation:7')[0] ?? 0);
+  const generation = Number(stored.texts('metadata.generation')[0] ?? 0);
   const times = { writtenMs: 0, clientWrittenMs: 0, systemWrittenMs: 0 };
   const found = { content, byClients: 0, bySystem: 0, ...times, generation };
-  for (const entry of stored.each('metadata:1.managedFields:17')) {
-    const timeMs = entry.timeMs('time:4') ?? 0;
+  for (const entry of stored.each('metadata.managedFields')) {
+    const timeMs = entry.timeMs('time') ?? 0;
     found.writtenMs = Math.max(found.writtenMs, timeMs);
 
     if (
-      entry.texts('subresource:8').includes('status') ||
-      SYSTEM_MANAGER.test(entry.texts('manager:1')[0] ?? '')
+      entry.texts('subresource').includes('status') ||
+      SYSTEM_MANAGER.test(entry.texts('manager')[0] ?? '')
     ) {
       found.bySystem = entry.checksum(found.bySystem);
       found.systemWrittenMs = Math.max(found.systemWrittenMs, timeMs);

@@ -1,21 +1,34 @@
 import { encodeFields, type ProtoValue, visitFields } from '../../etcd/protobuf.ts';
-import { PROTOBUF } from './fields.ts';
+import {
+  type ApiStep,
+  type ApiType,
+  isProtobuf,
+  NO_TYPE,
+  openEnvelope,
+  PROTOBUF,
+  RAW_NUMBER,
+} from './api-types.ts';
+import { keepDigits, rawJson } from './exact-json.ts';
+import { Fields } from './fields.ts';
 
 /* Changes fields of a stored object in protobuf or JSON. Every other field keeps its bytes and its place. */
 
 /** Sets one field. `change` gets and returns a list, also for a single value. It returns the same list to keep it. */
 export interface Edit {
-  /** Such as `['status:3', 'phase:1']`. It leads through every item of a list. A step without a number is JSON's only. */
+  /** Such as `['status', 'phase']`. It leads through every item of a list. */
   readonly path: readonly string[];
   readonly isList: boolean;
-  change(values: readonly unknown[]): readonly unknown[];
+  change(values: readonly unknown[], type: ApiType): readonly unknown[];
 }
 
-export function filter(path: string, isKept: (value: unknown) => boolean): Edit {
+export function filter(path: string, isKept: (value: Fields) => boolean): Edit {
   return {
     path: path.split('.'),
     isList: true,
-    change: (values) => (values.every(isKept) ? values : values.filter(isKept)),
+    change: (values, type) => {
+      const kept = values.filter((value) => isKept(new Fields(value, type)));
+      return kept.length === values.length ? values : kept;
+    },
   };
 }
 
@@ -27,16 +40,13 @@ export function replace(path: string, values: readonly unknown[]): Edit {
   return { path: path.split('.'), isList: false, change: () => values };
 }
 
-export function isProtobuf(value: Buffer): boolean {
-  return value.toString('latin1', 0, PROTOBUF.length) === PROTOBUF;
-}
-
 /** Returns `null` if nothing changes. The value must be readable. */
 export function editValue(value: Buffer, edits: readonly Edit[]): Buffer | null {
   if (isProtobuf(value)) {
     const stored = value.subarray(PROTOBUF.length);
+    const raw: ApiStep = { number: RAW_NUMBER, type: openEnvelope(value).type };
     let edited: Uint8Array = stored;
-    for (const edit of edits) edited = editMessage(edited, ['raw:2', ...edit.path], edit);
+    for (const edit of edits) edited = editMessage(edited, stepsAlong(raw, edit.path), edit);
     return edited === stored ? null : Buffer.concat([Buffer.from(PROTOBUF), edited]);
   }
 
@@ -54,14 +64,25 @@ interface StoredField {
   readonly bytes: Uint8Array;
 }
 
-/** Returns `message` itself if nothing changes. */
-function editMessage(message: Uint8Array, [step = '', ...rest]: readonly string[], edit: Edit): Uint8Array {
-  const number = Number(step.split(':')[1]);
-  if (Number.isNaN(number)) return message;
+/** Returns no steps if the type has no such field. */
+function stepsAlong(first: ApiStep, path: readonly string[]): readonly ApiStep[] {
+  const steps = [first];
+  for (const name of path) {
+    const further = steps.at(-1)?.type.stepsTo(name) ?? [];
+    if (further.length === 0) return [];
+    steps.push(...further);
+  }
+  return steps;
+}
 
+/** Returns `message` itself if nothing changes. */
+function editMessage(message: Uint8Array, [step, ...rest]: readonly ApiStep[], edit: Edit): Uint8Array {
+  if (step === undefined) return message;
+
+  const { number, type } = step;
   const fields = splitMessage(message);
   const values = fields.filter((field) => field.number === number).map(({ value }) => value);
-  const changed = rest.length === 0 ? edit.change(values) : editChildren(values, rest, edit);
+  const changed = rest.length === 0 ? edit.change(values, type) : editChildren(values, rest, edit);
   if (changed === values) return message;
 
   // Kubernetes writes the fields in the order of their numbers.
@@ -75,7 +96,7 @@ function editMessage(message: Uint8Array, [step = '', ...rest]: readonly string[
 /** Returns `values` itself if nothing changes. A message that is absent counts as empty. */
 function editChildren(
   values: readonly ProtoValue[],
-  path: readonly string[],
+  path: readonly ApiStep[],
   edit: Edit,
 ): readonly ProtoValue[] {
   const children = values.length === 0 ? [new Uint8Array()] : values;
@@ -117,7 +138,7 @@ function editMembers(
   [step = '', ...rest]: readonly string[],
   edit: Edit,
 ): readonly string[] {
-  const name = JSON.stringify(step.split(':')[0]);
+  const name = JSON.stringify(step);
   const member = members.find((each) => each.trimStart().startsWith(name));
   const label = member?.slice(0, member.indexOf(':') + 1) ?? `${name}:`;
   const text = member?.slice(label.length);
@@ -134,7 +155,7 @@ function editMembers(
 function changeJson(text: string | undefined, edit: Edit): string | undefined {
   const stored: unknown = JSON.parse(Buffer.from(text ?? 'null', 'latin1').toString(), keepDigits);
   const values = [stored ?? []].flat();
-  const changed = edit.change(values);
+  const changed = edit.change(values, NO_TYPE);
   if (changed === values) return text;
   if (changed.length === 0) return undefined;
 
@@ -164,13 +185,4 @@ function splitAtCommas(body: string): string[] {
     }
   }
   return body === '' ? [] : [...parts, body.slice(start)];
-}
-
-/** An integer can be too large for a JavaScript number. */
-function keepDigits(_name: string, value: unknown, context?: { readonly source?: string }): unknown {
-  return typeof value === 'number' && context?.source !== undefined ? rawJson(context.source) : value;
-}
-
-function rawJson(text: string): unknown {
-  return (JSON as JSON & { rawJSON(text: string): unknown }).rawJSON(text);
 }

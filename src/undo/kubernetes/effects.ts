@@ -13,11 +13,11 @@ const POD_ENDS = new Set(['Succeeded', 'Failed']);
 const EFFECTS: ReadonlyMap<string, (stored: Fields) => Effect | null> = new Map(
   Object.entries({
     jobs: (job: Fields) =>
-      job.isTrue('spec:2.suspend:10') || job.each('status:3.conditions:1').some(endsJob) ? null : 'runs',
-    cronjobs: (cronJob: Fields) => (cronJob.isTrue('spec:2.suspend:4') ? null : 'runs'),
-    pods: (pod: Fields) => (POD_ENDS.has(pod.texts('status:3.phase:1')[0] ?? '') ? null : 'runs'),
+      job.isTrue('spec.suspend') || job.each('status.conditions').some(endsJob) ? null : 'runs',
+    cronjobs: (cronJob: Fields) => (cronJob.isTrue('spec.suspend') ? null : 'runs'),
+    pods: (pod: Fields) => (POD_ENDS.has(pod.texts('status.phase')[0] ?? '') ? null : 'runs'),
     [SERVICES]: (service: Fields) =>
-      service.texts('spec:2.type:4').includes('LoadBalancer') ? 'loadBalancer' : null,
+      service.texts('spec.type').includes('LoadBalancer') ? 'loadBalancer' : null,
   }),
 );
 
@@ -30,22 +30,16 @@ export function findEffect({ resource }: ObjectKey, value: Buffer): Effect | nul
 export function findClaimNames({ resource }: ObjectKey, value: Buffer): readonly string[] {
   if (resource !== 'pods') return [];
 
-  // JSON has a volume's source inline.
-  const read = (pod: Fields): string[] => [
-    ...pod.texts('spec:2.volumes:1.volumeSource:2.persistentVolumeClaim:10.claimName:1'),
-    ...pod.texts('spec:2.volumes:1.persistentVolumeClaim.claimName'),
-  ];
-  return readFrom(value, read) ?? [];
+  return readFrom(value, (pod) => pod.texts('spec.volumes.persistentVolumeClaim.claimName')) ?? [];
 }
 
 export function findTemplateSum({ resource }: ObjectKey, value: Buffer): number | null {
   if (resource !== STATEFUL_SETS) return null;
-  return readFrom(value, (set) => set.each('spec:2.template:3')[0]?.checksum(0) ?? null);
+  return readFrom(value, (set) => set.each('spec.template')[0]?.checksum(0) ?? null);
 }
 
 function endsJob(condition: Fields): boolean {
   return (
-    condition.texts('status:2').includes('True') &&
-    condition.texts('type:1').some((type) => JOB_ENDS.has(type))
+    condition.texts('status').includes('True') && condition.texts('type').some((type) => JOB_ENDS.has(type))
   );
 }

@@ -2,28 +2,38 @@ import { crc32 } from 'node:zlib';
 import { jsonOf } from '../../base/body.ts';
 import { decodeFields, type ProtoFields } from '../../etcd/protobuf.ts';
 import { bufferOf } from '../history/entry.ts';
+import { type ApiStep, type ApiType, isProtobuf, NO_TYPE, openEnvelope } from './api-types.ts';
 
-export const PROTOBUF = 'k8s\0';
+const OPENING_BRACE = 0x7b;
 
 /**
- * Reads a stored object in protobuf or JSON. A step of a path is a field's JSON name and its protobuf number, such as
- * `spec:2`. A part is decoded when it is first read, which throws an `EtcdError` if it is malformed.
+ * Reads a stored object in protobuf or JSON. A path has the names of JSON, such as `spec.nodeName`.
+ * A part is decoded when it is first read, which throws an `EtcdError` if it is malformed.
  */
 export class Fields {
   /** The bytes of a protobuf message, parsed JSON, or a scalar of either. */
   readonly #node: unknown;
+  readonly #type: ApiType;
   #decoded: ProtoFields | undefined;
   #children: Map<string, readonly Fields[]> | undefined;
 
-  constructor(node: unknown) {
+  constructor(node: unknown, type: ApiType) {
     this.#node = node;
+    this.#type = type;
   }
 
   /** A value in any other format has no fields. */
   static ofValue(value: Buffer): Fields {
-    const header = value.toString('latin1', 0, PROTOBUF.length);
-    if (header === PROTOBUF) return new Fields(value.subarray(PROTOBUF.length)).each('raw:2')[0] ?? NO_FIELDS;
-    return header.startsWith('{') ? new Fields(jsonOf(value.toString())) : NO_FIELDS;
+    if (value[0] === OPENING_BRACE) return new Fields(jsonOf(value.toString()), NO_TYPE);
+    if (!isProtobuf(value)) return NO_FIELDS;
+
+    const { raw, type } = openEnvelope(value);
+    return new Fields(raw, type);
+  }
+
+  /** The text of a scalar. */
+  get text(): string {
+    return textOf(this.#node);
   }
 
   each(path: string): readonly Fields[] {
@@ -42,7 +52,7 @@ export class Fields {
 
     for (const parent of parents) {
       for (const node of parent.nodesAt(path.slice(dot + 1))) {
-        const text = String(node instanceof Uint8Array ? bufferOf(node) : node);
+        const text = textOf(node);
         if (text !== '') texts.push(text);
       }
     }
@@ -59,7 +69,7 @@ export class Fields {
     if (time === undefined) return null;
 
     const ms =
-      typeof time.#node === 'string' ? Date.parse(time.#node) : 1000 * Number(time.texts('seconds:1')[0]);
+      typeof time.#node === 'string' ? Date.parse(time.#node) : 1000 * Number(time.texts('seconds')[0]);
     return Number.isNaN(ms) ? null : ms;
   }
 
@@ -67,13 +77,12 @@ export class Fields {
   checksum(earlier: number, without: readonly string[] = []): number {
     const node = this.#node;
     if (!(node instanceof Uint8Array)) {
-      const names = without.map((step) => step.split(':')[0]);
-      const kept = Object.entries(node ?? {}).filter(([name]) => !names.includes(name));
+      const kept = Object.entries(node ?? {}).filter(([name]) => !without.includes(name));
       return kept.length === 0 ? earlier : crc32(JSON.stringify(kept), earlier);
     }
     if (without.length === 0) return crc32(node, earlier);
 
-    const numbers = without.map(numberOf);
+    const numbers = without.map((name) => this.#type.stepsTo(name)[0]?.number);
     let sum = earlier;
     for (const [number, values] of this.#decode(node)) {
       if (numbers.includes(number)) continue;
@@ -87,7 +96,8 @@ export class Fields {
     const known = this.#children?.get(step);
     if (known !== undefined) return known;
 
-    const children = this.nodesAt(step).map((node) => new Fields(node));
+    const type = this.#type.stepsTo(step).at(-1)?.type ?? NO_TYPE;
+    const children = this.nodesAt(step).map((node) => new Fields(node, type));
     this.#children ??= new Map();
     this.#children.set(step, children);
     return children;
@@ -96,9 +106,9 @@ export class Fields {
   /** The values of one field as they are stored. */
   nodesAt(step: string): readonly unknown[] {
     const node = this.#node;
-    if (node instanceof Uint8Array) return this.#decode(node).get(numberOf(step)) ?? [];
+    if (node instanceof Uint8Array) return valuesAt(this.#decode(node), this.#type.stepsTo(step));
     if (typeof node !== 'object' || node === null) return [];
-    return [Reflect.get(node, step.split(':')[0] ?? '') ?? []].flat();
+    return [Reflect.get(node, step) ?? []].flat();
   }
 
   #decode(bytes: Uint8Array): ProtoFields {
@@ -107,8 +117,17 @@ export class Fields {
   }
 }
 
-export const NO_FIELDS = new Fields(null);
+export const NO_FIELDS = new Fields(null, NO_TYPE);
 
-function numberOf(step: string): number {
-  return Number(step.slice(step.indexOf(':') + 1));
+export function textOf(node: unknown): string {
+  return String(node instanceof Uint8Array ? bufferOf(node) : node);
+}
+
+function valuesAt(fields: ProtoFields, steps: readonly ApiStep[]): readonly unknown[] {
+  const values = (steps[0] && fields.get(steps[0].number)) ?? [];
+  if (steps.length < 2) return values;
+
+  return values.flatMap((inline) =>
+    inline instanceof Uint8Array ? valuesAt(decodeFields(inline), steps.slice(1)) : [],
+  );
 }

@@ -1,7 +1,8 @@
 import { hash } from 'node:crypto';
 import { laterOf } from '../../backup/backend/revision-key.ts';
 import { encodeFields } from '../../etcd/protobuf.ts';
-import { type Edit, editValue, filter, isProtobuf, remove, replace } from './edit-value.ts';
+import { isProtobuf } from './api-types.ts';
+import { type Edit, editValue, filter, remove, replace } from './edit-value.ts';
 import { Fields } from './fields.ts';
 import type { ObjectKey } from './keys.ts';
 import { hasStatus } from './kinds.ts';
@@ -13,22 +14,12 @@ import { CLAIMS, NODES, SERVICES, VOLUMES } from './types.ts';
  * what an undo writes gets a generation that the object has never had (rule D6).
  */
 
-const GENERATION = 'metadata:1.generation:7';
+const GENERATION = 'metadata.generation';
+const OBSERVED = ['status.observedGeneration', 'status.conditions.observedGeneration'];
 /** A DaemonSet takes a pod that has this number for up to date, whatever its template. */
 const TEMPLATE_GENERATION = 'deprecated.daemonset.template.generation';
 /** The annotations in which Kubernetes counts templates. */
 export const COUNTERS = ['deployment.kubernetes.io/revision', TEMPLATE_GENERATION];
-
-/** The number of `observedGeneration` in the protobuf of a status. */
-const OBSERVED_FIELDS: ReadonlyMap<string, number> = new Map([
-  ['controllers', 3],
-  ['daemonsets', 5],
-  ['deployments', 1],
-  ['horizontalpodautoscalers', 1],
-  ['poddisruptionbudgets', 1],
-  ['replicasets', 3],
-  ['statefulsets', 1],
-]);
 
 /** These have a status, but no generation. */
 const UNCOUNTED = ['namespaces', NODES, SERVICES, CLAIMS, VOLUMES, 'resourcequotas'];
@@ -52,10 +43,10 @@ export function withNextGeneration(value: Buffer, highest: bigint): Buffer {
 }
 
 /** What is compared of an object. It lacks the generation, and what a controller writes just to acknowledge one. */
-export function withoutGeneration(object: ObjectKey, value: Buffer): Buffer {
+export function withoutGeneration(value: Buffer): Buffer {
   if (generationOf(value) === 0n) return value;
 
-  const edits = [GENERATION, ...observedPaths(object), 'metadata:1.managedFields:17.time:4'].map(remove);
+  const edits = [GENERATION, ...OBSERVED, 'metadata.managedFields.time'].map(remove);
   return readFrom(value, () => editValue(value, edits)) ?? value;
 }
 
@@ -66,8 +57,8 @@ export function withoutGeneration(object: ObjectKey, value: Buffer): Buffer {
 export function desiredStateOf(object: ObjectKey, value: Buffer): string | null {
   if (generationOf(value) === 0n) return null;
 
-  const edits = [remove(GENERATION), remove('metadata:1.managedFields:17'), ...counterRemovals(value)];
-  if (hasStatus(object)) edits.push(remove('status:3'));
+  const edits = [remove(GENERATION), remove('metadata.managedFields'), ...counterRemovals(value)];
+  if (hasStatus(object)) edits.push(remove('status'));
   return hash('sha256', readFrom(value, () => editValue(value, edits)) ?? value, 'base64');
 }
 
@@ -76,7 +67,7 @@ export function isReconciledAgain(object: ObjectKey, past: Buffer, present: Buff
   const generation = generationOf(present);
   if (generation <= generationOf(past)) return false;
 
-  const observed = readFrom(present, (stored) => observedPaths(object).flatMap((path) => stored.texts(path)));
+  const observed = readFrom(present, (stored) => OBSERVED.flatMap((path) => stored.texts(path)));
   if (!observed?.includes(String(generation))) return false;
   return desiredStateOf(object, past) === desiredStateOf(object, present);
 }
@@ -100,14 +91,6 @@ export function withTemplateGeneration(
   return editValue(past, [annotationEdit(past, String(generation))]);
 }
 
-function observedPaths({ resource }: ObjectKey): string[] {
-  const number = OBSERVED_FIELDS.get(resource);
-  return [
-    `status:3.observedGeneration${number === undefined ? '' : `:${number}`}`,
-    'status.conditions.observedGeneration',
-  ];
-}
-
 function counterRemovals(value: Buffer): Edit[] {
   if (!isProtobuf(value))
     return COUNTERS.map((name) => ({
@@ -116,24 +99,19 @@ function counterRemovals(value: Buffer): Edit[] {
       change: () => [],
     }));
 
-  return [
-    filter(
-      'metadata:1.annotations:12',
-      (pair) => !COUNTERS.includes(new Fields(pair).texts('key:1')[0] ?? ''),
-    ),
-  ];
+  return [filter('metadata.annotations', (pair) => !COUNTERS.includes(pair.texts('key')[0] ?? ''))];
 }
 
 function readTemplate(set: Fields): { readonly sum: number | undefined; readonly generation: bigint } {
   // Annotations are one object in JSON, and a list of pairs in protobuf.
   const [generation] = set
-    .each('metadata:1.annotations:12')
-    .flatMap((each) => (isTemplatePair(each) ? each.texts('value:2') : each.nodesAt(TEMPLATE_GENERATION)));
-  return { sum: set.each('spec:2.template:2')[0]?.checksum(0), generation: countIn(generation) };
+    .each('metadata.annotations')
+    .flatMap((each) => (isTemplatePair(each) ? each.texts('value') : each.nodesAt(TEMPLATE_GENERATION)));
+  return { sum: set.each('spec.template')[0]?.checksum(0), generation: countIn(generation) };
 }
 
 function annotationEdit(value: Buffer, text: string): Edit {
-  const path = ['metadata:1', 'annotations:12'];
+  const path = ['metadata', 'annotations'];
   if (!isProtobuf(value))
     return { path: [...path, TEMPLATE_GENERATION], isList: false, change: () => [text] };
 
@@ -144,12 +122,12 @@ function annotationEdit(value: Buffer, text: string): Edit {
   return {
     path,
     isList: true,
-    change: (pairs) => pairs.map((each) => (isTemplatePair(new Fields(each)) ? pair : each)),
+    change: (pairs, type) => pairs.map((each) => (isTemplatePair(new Fields(each, type)) ? pair : each)),
   };
 }
 
 function isTemplatePair(annotation: Fields): boolean {
-  return annotation.texts('key:1').includes(TEMPLATE_GENERATION);
+  return annotation.texts('key').includes(TEMPLATE_GENERATION);
 }
 
 /** Returns 0 for anything but a number that Kubernetes could have counted to. */

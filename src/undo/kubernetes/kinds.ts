@@ -1,3 +1,4 @@
+import KINDS from './api-kinds.json' with { type: 'json' };
 import type { ObjectKey } from './keys.ts';
 import { API_SERVICES, DEFINITIONS, ENDPOINTS, NODES, SERVICES } from './types.ts';
 
@@ -14,77 +15,49 @@ export interface Kind {
 interface BuiltIn extends Kind {
   readonly shortName: string | undefined;
   readonly isNamespaced: boolean;
-  /** In protobuf the status is field 3, where the other kinds have data. */
   readonly hasStatus: boolean;
+  /** Few clusters serve the others, so their names may mean a custom resource. */
+  readonly isStable: boolean;
 }
 
-/** Each is the singular, and then the short name if there is one. */
-const NAMESPACED_WITH_STATUS = [
-  'cronjob cj',
-  'daemonset ds',
-  'deployment deploy',
-  'horizontalpodautoscaler hpa',
-  'ingress ing',
-  'job',
-  'persistentvolumeclaim pvc',
-  'pod po',
-  'poddisruptionbudget pdb',
-  'replicaset rs',
-  'replicationcontroller rc',
-  'resourceclaim',
-  'resourcequota quota',
-  'service svc',
-  'statefulset sts',
-];
-const NAMESPACED = [
-  'configmap cm',
-  'controllerrevision',
-  'csistoragecapacity',
-  'endpoints ep',
-  'endpointslice',
-  'event ev',
-  'lease',
-  'limitrange limits',
-  'networkpolicy netpol',
-  'podtemplate',
-  'resourceclaimtemplate',
-  'role',
-  'rolebinding',
-  'secret',
-  'serviceaccount sa',
-];
-const CLUSTER_WIDE_WITH_STATUS = [
-  'apiservice',
-  'certificatesigningrequest csr',
-  'customresourcedefinition crd',
-  'flowschema',
-  'namespace ns',
-  'node no',
-  'persistentvolume pv',
-  'prioritylevelconfiguration',
-  'servicecidr',
-  'validatingadmissionpolicy',
-  'volumeattachment',
-];
-const CLUSTER_WIDE = [
-  'clusterrole',
-  'clusterrolebinding',
-  'csidriver',
-  'csinode',
-  'deviceclass',
-  'ingressclass',
-  'ipaddress ip',
-  'mutatingadmissionpolicy',
-  'mutatingadmissionpolicybinding',
-  'mutatingwebhookconfiguration',
-  'priorityclass pc',
-  'resourceslice',
-  'runtimeclass',
-  'storageclass sc',
-  'validatingadmissionpolicybinding',
-  'validatingwebhookconfiguration',
-  'volumeattributesclass vac',
-];
+/** scripts/api-tables/write.ts generates all but those of the servers that are built into kube-apiserver. */
+const TRAITS: Readonly<Record<string, string>> = {
+  ...KINDS,
+  APIService: 'cluster status stable',
+  CustomResourceDefinition: 'cluster status stable',
+};
+
+/** Only kube-apiserver's own code has these. */
+const SHORT_NAMES: Readonly<Record<string, string>> = {
+  certificatesigningrequest: 'csr',
+  configmap: 'cm',
+  cronjob: 'cj',
+  customresourcedefinition: 'crd',
+  daemonset: 'ds',
+  deployment: 'deploy',
+  endpoints: 'ep',
+  event: 'ev',
+  horizontalpodautoscaler: 'hpa',
+  ingress: 'ing',
+  ipaddress: 'ip',
+  limitrange: 'limits',
+  namespace: 'ns',
+  networkpolicy: 'netpol',
+  node: 'no',
+  persistentvolume: 'pv',
+  persistentvolumeclaim: 'pvc',
+  pod: 'po',
+  poddisruptionbudget: 'pdb',
+  priorityclass: 'pc',
+  replicaset: 'rs',
+  replicationcontroller: 'rc',
+  resourcequota: 'quota',
+  service: 'svc',
+  serviceaccount: 'sa',
+  statefulset: 'sts',
+  storageclass: 'sc',
+  volumeattributesclass: 'vac',
+};
 
 /** The resources whose keys do not have their plural. */
 const STORED_AS: Readonly<Record<string, string>> = {
@@ -97,18 +70,21 @@ const STORED_AS: Readonly<Record<string, string>> = {
   service: SERVICES,
 };
 
-const BUILT_IN: readonly BuiltIn[] = [
-  ...NAMESPACED_WITH_STATUS.map((names) => builtIn(names, { isNamespaced: true, hasStatus: true })),
-  ...NAMESPACED.map((names) => builtIn(names, { isNamespaced: true, hasStatus: false })),
-  ...CLUSTER_WIDE_WITH_STATUS.map((names) => builtIn(names, { isNamespaced: false, hasStatus: true })),
-  ...CLUSTER_WIDE.map((names) => builtIn(names, { isNamespaced: false, hasStatus: false })),
-];
+const BUILT_IN: readonly BuiltIn[] = Object.entries(TRAITS).map(([kind, traits]) => builtIn(kind, traits));
 const BY_RESOURCE = new Map(BUILT_IN.map((kind) => [kind.resource, kind]));
 
-function builtIn(names: string, traits: Pick<BuiltIn, 'isNamespaced' | 'hasStatus'>): BuiltIn {
-  const [singular = '', shortName] = names.split(' ');
-  const plural = singular === 'endpoints' ? singular : pluralOf(singular);
-  return { resource: STORED_AS[singular] ?? plural, singular, plural, shortName, ...traits };
+function builtIn(kind: string, traits: string): BuiltIn {
+  const singular = kind.toLowerCase();
+  const plural = singular === 'endpoints' || singular.endsWith('parameters') ? singular : pluralOf(singular);
+  return {
+    resource: STORED_AS[singular] ?? plural,
+    singular,
+    plural,
+    shortName: SHORT_NAMES[singular],
+    isNamespaced: traits.includes('namespaced'),
+    hasStatus: traits.includes('status'),
+    isStable: traits.includes('stable'),
+  };
 }
 
 export function pluralOf(singular: string): string {

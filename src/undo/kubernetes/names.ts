@@ -64,7 +64,8 @@ export function matchNames(names: readonly ObjectName[]): (object: ObjectKey) =>
 
 function findOwnKind(kind: string): ReturnType<typeof findBuiltIn> {
   const [word = '', ...group] = kind.split('.');
-  return BUILT_IN_GROUP.test(group.join('.')) ? findBuiltIn(word) : undefined;
+  const builtIn = BUILT_IN_GROUP.test(group.join('.')) ? findBuiltIn(word) : undefined;
+  return builtIn?.isStable === true ? builtIn : undefined;
 }
 
 function isSpellingOf(kind: string, resource: string): boolean {
@@ -73,7 +74,11 @@ function isSpellingOf(kind: string, resource: string): boolean {
 
   const [word = '', ...rest] = kind.split('.');
   const typedGroup = rest.join('.');
-  const [group, plural] = resource.split('/');
-  const isOfGroup = ['', group].includes(typedGroup) || typedGroup.replace(/^v\d\w*\./, '') === group;
+  // The keys of Kubernetes' own kinds have no group, also for a kind that is newer than our table.
+  const [plural, group] = resource.split('/').reverse();
+  const isOfGroup =
+    group === undefined
+      ? BUILT_IN_GROUP.test(typedGroup)
+      : ['', group].includes(typedGroup) || typedGroup.replace(/^v\d\w*\./, '') === group;
   return isOfGroup && (plural === word || plural === pluralOf(word));
 }

@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { EtcdError } from '../../etcd/port.ts';
-import { Fields, NO_FIELDS, PROTOBUF } from './fields.ts';
+import { isProtobuf } from './api-types.ts';
+import { Fields, NO_FIELDS } from './fields.ts';
 import { encryptionKeyOf } from './key-names.ts';
 import type { ObjectKey } from './keys.ts';
 import { helmReleaseOf, type Reference, relationsOf } from './types.ts';
@@ -42,8 +43,8 @@ export function objectOf(key: ObjectKey, value: Buffer): KubeObject {
   const header = value.toString('latin1', 0, HEADER_BYTES_MAX);
   try {
     const stored = Fields.ofValue(value);
-    const [metadata] = stored.each('metadata:1');
-    const [uid = header.startsWith(PROTOBUF) ? '' : null] = metadata?.texts('uid:5') ?? [];
+    const [metadata] = stored.each('metadata');
+    const [uid = isProtobuf(value) ? '' : null] = metadata?.texts('uid') ?? [];
     if (metadata !== undefined && uid !== null) return readObject(key, stored, metadata, uid);
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
@@ -77,7 +78,7 @@ function readObject(key: ObjectKey, stored: Fields, metadata: Fields, uid: strin
     uid,
     digest: null,
     encryptionKey: 'identity',
-    isTerminating: metadata.each('deletionTimestamp:9').length > 0,
+    isTerminating: metadata.each('deletionTimestamp').length > 0,
     helmStatus: helmReleaseOf(key) === null ? null : readHelmStatus(metadata),
     references,
     marks: [uid, ...versions],
@@ -88,8 +89,8 @@ function readObject(key: ObjectKey, stored: Fields, metadata: Fields, uid: strin
 function readHelmStatus(metadata: Fields): KubeObject['helmStatus'] {
   // Labels are an object in JSON, and a list of pairs in protobuf.
   const [status] = metadata
-    .each('labels:11')
-    .flatMap((label) => label.texts(label.texts('key:1').includes('status') ? 'value:2' : 'status'));
+    .each('labels')
+    .flatMap((label) => label.texts(label.texts('key').includes('status') ? 'value' : 'status'));
   return HELM_MARKS.find((mark) => mark === status) ?? null;
 }
 

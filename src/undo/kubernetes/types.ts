@@ -78,14 +78,14 @@ interface Relations {
 
 const TYPES = new Map<string, (object: Fields) => Partial<Relations>>(
   Object.entries({
-    pods: (pod: Fields) => ({ references: named('node', NODES, pod.texts('spec:2.nodeName:10')) }),
+    pods: (pod: Fields) => ({ references: named('node', NODES, pod.texts('spec.nodeName')) }),
     [CLAIMS]: (claim: Fields) => ({
-      references: named('volume', VOLUMES, claim.texts('spec:2.volumeName:3')),
+      references: named('volume', VOLUMES, claim.texts('spec.volumeName')),
     }),
     [VOLUMES]: (volume: Fields) => ({
-      references: volume.texts('spec:2.persistentVolumeReclaimPolicy:5').includes('Retain')
+      references: volume.texts('spec.persistentVolumeReclaimPolicy').includes('Retain')
         ? []
-        : boundTo('claim', CLAIMS, volume.each('spec:2.claimRef:4')),
+        : boundTo('claim', CLAIMS, volume.each('spec.claimRef')),
     }),
     [CONTENTS]: (content: Fields) => ({
       references: content.texts('spec.deletionPolicy').includes('Retain')
@@ -94,22 +94,20 @@ const TYPES = new Map<string, (object: Fields) => Partial<Relations>>(
     }),
     ipaddresses: (address: Fields) => ({
       references: address
-        .each('spec:2.parentRef:1')
-        .filter((parent) => parent.texts('resource:2').includes('services'))
-        .flatMap((parent) =>
-          named('service', SERVICES, parent.texts('name:4'), parent.texts('namespace:3')[0]),
-        ),
+        .each('spec.parentRef')
+        .filter((parent) => parent.texts('resource').includes('services'))
+        .flatMap((parent) => named('service', SERVICES, parent.texts('name'), parent.texts('namespace')[0])),
     }),
     [SERVICES]: (service: Fields) => ({
       holds: [
-        ...unique('cluster IP', service, 'spec:2.clusterIP:3', 'spec:2.clusterIPs:18'),
-        ...unique('node port', service, 'spec:2.ports:1.nodePort:5', 'spec:2.healthCheckNodePort:12'),
+        ...unique('cluster IP', service, 'spec.clusterIP', 'spec.clusterIPs'),
+        ...unique('node port', service, 'spec.ports.nodePort', 'spec.healthCheckNodePort'),
       ],
     }),
     [NODES]: (node: Fields) => ({
-      holds: unique('pod range', node, 'spec:2.podCIDR:1', 'spec:2.podCIDRs:7'),
+      holds: unique('pod range', node, 'spec.podCIDR', 'spec.podCIDRs'),
     }),
-    [DEFINITIONS]: (definition: Fields) => ({ versions: definition.texts('spec:2.versions:7.name:1') }),
+    [DEFINITIONS]: (definition: Fields) => ({ versions: definition.texts('spec.versions.name') }),
   }),
 );
 
@@ -128,13 +126,10 @@ export const ROUTINE: ReadonlySet<string> = new Set([
 export function relationsOf({ resource, namespace, isNamespace }: ObjectKey, object: Fields): Relations {
   const { references = [], holds = [], versions = [] } = TYPES.get(resource)?.(object) ?? {};
   const within = isNamespace ? null : namespace;
-  const owners = object.each('metadata:1.ownerReferences:13').map((owner): Reference => {
-    const [kind = '', name = '', mark = '', apiVersion = ''] = [
-      'kind:1',
-      'name:3',
-      'uid:4',
-      'apiVersion:5',
-    ].map((path) => owner.texts(path)[0]);
+  const owners = object.each('metadata.ownerReferences').map((owner): Reference => {
+    const [kind = '', name = '', mark = '', apiVersion = ''] = ['kind', 'name', 'uid', 'apiVersion'].map(
+      (path) => owner.texts(path)[0],
+    );
     const group = apiVersion.slice(0, Math.max(0, apiVersion.indexOf('/')));
     return { role: 'owner', resource: { kind, group }, namespace: within, name, mark };
   });
@@ -171,7 +166,7 @@ function named(
 
 /** Reads an `ObjectReference`. Without a UID it is only a reservation. The target goes with its namespace. */
 function boundTo(role: Role, resource: string, [target]: readonly Fields[]): Reference[] {
-  const [namespace = '', name = '', mark] = ['namespace:2', 'name:3', 'uid:4'].map(
+  const [namespace = '', name = '', mark] = ['namespace', 'name', 'uid'].map(
     (path) => target?.texts(path)[0],
   );
   if (mark === undefined) return [];

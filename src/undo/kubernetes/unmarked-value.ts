@@ -1,7 +1,7 @@
-import { bufferOf } from '../history/entry.ts';
+import { isProtobuf } from './api-types.ts';
 import { retentionOwners } from './controlled-pods.ts';
-import { type Edit, editValue, filter, isProtobuf, remove, replace } from './edit-value.ts';
-import { Fields } from './fields.ts';
+import { type Edit, editValue, filter, remove, replace } from './edit-value.ts';
+import { Fields, textOf } from './fields.ts';
 import type { KubeObject } from './objects.ts';
 import { DEFINITIONS } from './types.ts';
 
@@ -16,32 +16,29 @@ const ADDED_FINALIZERS = ['foregroundDeletion', 'orphan', 'customresourcecleanup
 const NAMESPACE_FINALIZER = 'kubernetes';
 
 const COMMON_EDITS: readonly Edit[] = [
-  remove('metadata:1.deletionTimestamp:9'),
-  remove('metadata:1.deletionGracePeriodSeconds:10'),
-  filter('metadata:1.finalizers:14', (name) => !ADDED_FINALIZERS.includes(textOf(name))),
+  remove('metadata.deletionTimestamp'),
+  remove('metadata.deletionGracePeriodSeconds'),
+  filter('metadata.finalizers', (name) => !ADDED_FINALIZERS.includes(name.text)),
 ];
 
 const NAMESPACE_EDITS: readonly Edit[] = [
   {
-    path: ['spec:2', 'finalizers:1'],
+    path: ['spec', 'finalizers'],
     isList: true,
     change: (names) =>
       names.map(textOf).includes(NAMESPACE_FINALIZER) ? names : [...names, NAMESPACE_FINALIZER],
   },
   {
-    path: ['status:3', 'phase:1'],
+    path: ['status', 'phase'],
     isList: false,
     change: (phases) => (phases.map(textOf).includes('Terminating') ? ['Active'] : phases),
   },
   // All conditions of a Namespace describe its deletion.
-  remove('status:3.conditions:2'),
+  remove('status.conditions'),
 ];
 
 const DEFINITION_EDITS: readonly Edit[] = [
-  filter(
-    'status:3.conditions:1',
-    (condition) => !new Fields(condition).texts('type:1').includes('Terminating'),
-  ),
+  filter('status.conditions', (condition) => !condition.texts('type').includes('Terminating')),
 ];
 
 /**
@@ -73,16 +70,12 @@ export function withPresentStatus(object: KubeObject, past: Buffer, present: Buf
   if (object.resource !== 'jobs' && object.resource !== 'cronjobs') return null;
   if (isProtobuf(past) !== isProtobuf(present)) return null;
 
-  const status = Fields.ofValue(present).nodesAt('status:3');
-  return editValue(past, [replace('status:3', status)]);
+  const status = Fields.ofValue(present).nodesAt('status');
+  return editValue(past, [replace('status', status)]);
 }
 
 function retentionEdits(object: KubeObject): Edit[] {
   return retentionOwners(object).map(({ mark }) =>
-    filter('metadata:1.ownerReferences:13', (owner) => new Fields(owner).texts('uid:4')[0] !== mark),
+    filter('metadata.ownerReferences', (owner) => owner.texts('uid')[0] !== mark),
   );
-}
-
-function textOf(value: unknown): string {
-  return String(value instanceof Uint8Array ? bufferOf(value) : value);
 }

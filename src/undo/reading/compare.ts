@@ -146,7 +146,7 @@ function isAsWanted({ before, after, wanted }: Difference): boolean {
   if (before && after && wanted && isReconciledAgain(wanted, before.value, after.value)) return true;
 
   const compared = (entry: Entry | null): Entry | null =>
-    entry && wanted ? { ...entry, value: withoutGeneration(wanted, entry.value) } : entry;
+    entry && wanted ? { ...entry, value: withoutGeneration(entry.value) } : entry;
   return changeOf({ before: compared(before), after: compared(after) }) === null;
 }
 

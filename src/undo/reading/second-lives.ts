@@ -22,7 +22,7 @@ interface SecondLives {
 }
 
 export function digestOf(object: ObjectKey | null, value: Buffer): string {
-  return hash('sha256', object === null ? value : withoutGeneration(object, value), 'base64');
+  return hash('sha256', object === null ? value : withoutGeneration(value), 'base64');
 }
 
 /**

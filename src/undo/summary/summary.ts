@@ -209,7 +209,7 @@ export class Summary {
     if (key === null) return;
     if (key.isNamespace && change === 'created') this.#newNamespaces.set(key.name, true);
     if (object?.resource === NODES) {
-      if (readFrom(value, (node) => node.isTrue('spec:2.unschedulable:4')))
+      if (readFrom(value, (node) => node.isTrue('spec.unschedulable')))
         this.#cordonedNodes.set(key.name, true);
       else this.#cordonedNodes.delete(key.name);
     }
@@ -240,7 +240,7 @@ function judgeReturn(
   deleted: WriteTime,
   now: Moment,
 ): Return {
-  const createdMs = object && readFrom(value, (stored) => stored.timeMs('metadata:1.creationTimestamp:8'));
+  const createdMs = object && readFrom(value, (stored) => stored.timeMs('metadata.creationTimestamp'));
   if (createdMs === null) return 'unknown';
   if (createdMs > deleted.atMs || longestMs(deleted, now) < 1000) return 'recreated';
   return createdMs <= earliestOf(deleted) ? 'putBack' : 'unknown';
