@@ -25,7 +25,14 @@ export interface FormatFlags extends Pick<HistoryFlags, 'json' | 'values'> {
   readonly printValueOnly?: true;
   readonly hex?: true;
 }
-export interface GetFlags extends HistoryFlags, FormatFlags {
+export const OBJECT_FORMATS = ['yaml', 'json'] as const;
+export interface ObjectFlags {
+  readonly output?: (typeof OBJECT_FORMATS)[number];
+  readonly export?: true;
+  readonly showManagedFields?: true;
+  readonly encryptionProviderConfig?: string;
+}
+export interface GetFlags extends HistoryFlags, FormatFlags, ObjectFlags {
   readonly at: string;
 }
 export interface UndoFlags extends HistoryFlags, ConnectionFlags, EndpointFlags {

@@ -25,6 +25,10 @@ export interface Authorship {
 const SYSTEM_MANAGER =
   /^(kube-(apiserver|controller-manager|scheduler)|kubelet|k3s|clusterrole-aggregation-controller|api-priority-and-fairness.*)$/;
 
+export function isSystemManager(manager: unknown): boolean {
+  return typeof manager === 'string' && SYSTEM_MANAGER.test(manager);
+}
+
 export function readAuthorship(object: ObjectKey, stored: Fields): Authorship {
   let content = stored.checksum(0, hasStatus(object) ? ['metadata', 'status'] : ['metadata']);
   for (const label of stored.each('metadata.labels')) content = label.checksum(content);
@@ -40,10 +44,7 @@ export function readAuthorship(object: ObjectKey, stored: Fields): Authorship {
     const timeMs = entry.timeMs('time') ?? 0;
     found.writtenMs = Math.max(found.writtenMs, timeMs);
 
-    if (
-      entry.texts('subresource').includes('status') ||
-      SYSTEM_MANAGER.test(entry.texts('manager')[0] ?? '')
-    ) {
+    if (entry.texts('subresource').includes('status') || isSystemManager(entry.texts('manager')[0])) {
       found.bySystem = entry.checksum(found.bySystem);
       found.systemWrittenMs = Math.max(found.systemWrittenMs, timeMs);
     } else {

@@ -1,0 +1,124 @@
+import { bytesText, printable } from '../../base/printable-text.ts';
+import { countOf } from '../../base/quantities.ts';
+import { readEncryptionConfig } from '../../runtime/history/encryption-config.ts';
+import type { FoundScope } from '../../undo/history/history.ts';
+import type { PastKeys } from '../../undo/history/keys-at.ts';
+import { decodeObject } from '../../undo/kubernetes/decode.ts';
+import type { Decryption } from '../../undo/kubernetes/decryption.ts';
+import { type JsonObject, objectsAt } from '../../undo/kubernetes/exact-json.ts';
+import { isMadeByCluster, removeAssigned } from '../../undo/kubernetes/export.ts';
+import { objectKeyOf } from '../../undo/kubernetes/keys.ts';
+import { keyText } from '../../undo/kubernetes/names.ts';
+import type { ObjectFlags } from './history-flags.ts';
+import { OBJECT_FORMAT, type ObjectFormat } from './object-formats.ts';
+import { printAll, remark } from './stream-output.ts';
+
+/* `backup get -o`. Whatever is missing from the output is named on stderr. */
+
+/** More than this many objects with a problem are only counted. */
+const NAMED_MAX = 20;
+
+export type ObjectPrinter = (keys: PastKeys, found: FoundScope) => Promise<void>;
+
+/** Reads the encryption configuration at once, so that a mistake in it does not show only after a long read. */
+export async function objectPrinter(flags: ObjectFlags): Promise<ObjectPrinter> {
+  const file = flags.encryptionProviderConfig;
+  const decryption = file === undefined ? null : await readEncryptionConfig(file);
+  const format = OBJECT_FORMAT[flags.output ?? 'yaml'];
+
+  return async (keys, found) => {
+    const { scope } = found;
+    const isSingle =
+      keys.count <= 1 && (scope.kind === 'key' || (scope.kind === 'object' && scope.names.length === 1));
+
+    const objects = shown(decoded(keys, found, decryption), flags);
+    const parts = flags.export === true ? exported(objects, keys, found) : objects;
+    await printAll(isSingle ? singleIn(format, parts) : listIn(format, parts));
+  };
+}
+
+async function* decoded(
+  keys: PastKeys,
+  { etcdPrefixes }: FoundScope,
+  decryption: Decryption | null,
+): AsyncGenerator<JsonObject> {
+  let problems = 0;
+  let needsKeys = false;
+  const report = (key: Buffer, problem: string): void => {
+    problems += 1;
+    process.exitCode = 1;
+    const isObject = objectKeyOf(key, etcdPrefixes) !== null;
+    const name = isObject ? printable(keyText(key.toString(), etcdPrefixes)) : bytesText(key);
+    if (problems <= NAMED_MAX) remark(`${name} ${printable(problem)}.`);
+  };
+
+  for await (const entry of keys) {
+    const result = decodeObject(entry, decryption);
+    if ('problem' in result) {
+      report(entry.key, `is left out, because it ${result.problem}`);
+      needsKeys ||= result.isEncrypted && decryption === null;
+      continue;
+    }
+
+    if (result.unknownFields.length > 0)
+      report(entry.key, `lacks fields that this release does not know: ${result.unknownFields.join(', ')}`);
+    yield result.object;
+  }
+
+  if (problems > NAMED_MAX)
+    remark(`Also left out or incomplete: ${countOf(problems - NAMED_MAX, 'further key')}.`);
+  if (needsKeys)
+    remark('To decrypt, add --encryption-provider-config with the file that kube-apiserver has there.');
+}
+
+async function* shown(objects: AsyncIterable<JsonObject>, flags: ObjectFlags): AsyncGenerator<JsonObject> {
+  // An export needs them to tell what the cluster has assigned, and then removes them.
+  const keepsManagers = flags.showManagedFields === true || flags.export === true;
+
+  for await (const object of objects) {
+    if (!keepsManagers)
+      for (const metadata of objectsAt(object, 'metadata')) delete metadata['managedFields'];
+    yield object;
+  }
+}
+
+async function* exported(
+  objects: AsyncIterable<JsonObject>,
+  keys: PastKeys,
+  { scope, etcdPrefixes }: FoundScope,
+): AsyncGenerator<JsonObject> {
+  // Objects of several namespaces would replace each other in one.
+  const namespaces = new Set<string | null | undefined>();
+  for await (const { key } of keys) namespaces.add(objectKeyOf(key, etcdPrefixes)?.namespace);
+  const keepsNamespaces = [...namespaces].filter((name) => typeof name === 'string').length > 1;
+
+  let leftOut = 0;
+  for await (const object of objects) {
+    if (scope.kind === 'namespace' && object['kind'] === 'Namespace' && object['apiVersion'] === 'v1')
+      continue;
+
+    if (isMadeByCluster(object)) leftOut += 1;
+    else {
+      removeAssigned(object, keepsNamespaces);
+      yield object;
+    }
+  }
+
+  if (leftOut > 0)
+    remark(`Left out, as the work of an owner or of Kubernetes itself: ${countOf(leftOut, 'object')}.`);
+  if (keepsNamespaces) remark('The objects are of several namespaces, and keep them.');
+}
+
+async function* singleIn(format: ObjectFormat, objects: AsyncIterable<JsonObject>): AsyncGenerator<string> {
+  for await (const object of objects) yield format.single(object);
+}
+
+async function* listIn(format: ObjectFormat, objects: AsyncIterable<JsonObject>): AsyncGenerator<string> {
+  let isFirst = true;
+  yield format.head;
+  for await (const object of objects) {
+    yield format.item(object, isFirst);
+    isFirst = false;
+  }
+  yield format.tail(isFirst);
+}

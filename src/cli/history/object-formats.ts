@@ -1,0 +1,62 @@
+import { Document, Scalar, visit } from 'yaml';
+import { printable, printableJson } from '../../base/printable-text.ts';
+import { type JsonObject, jsonText } from '../../undo/kubernetes/exact-json.ts';
+import type { OBJECT_FORMATS } from './history-flags.ts';
+
+/** One of kubectl's formats. A list is printed in parts, so that it may have any length. */
+export interface ObjectFormat {
+  single(object: JsonObject): string;
+  readonly head: string;
+  item(object: JsonObject, isFirst: boolean): string;
+  tail(isEmpty: boolean): string;
+}
+
+const indented = (text: string, indent: string): string => text.replaceAll(/\n(?=.)/g, `\n${indent}`);
+
+const json = (object: JsonObject): string => printableJson(jsonText(object, 4));
+
+function yaml(value: JsonObject | readonly JsonObject[]): string {
+  // kubectl reads YAML 1.1, in which `no` is not text. Many other tools read 1.2.
+  const options = {
+    version: '1.1',
+    compat: 'core',
+    sortMapEntries: true,
+    aliasDuplicateObjects: false,
+  } as const;
+  const document = new Document(value, options);
+
+  // Only double quotes have escapes.
+  visit(document, {
+    Scalar: (_, node) => {
+      const text = typeof node.value === 'string' ? node.value.replaceAll('\n', '') : '';
+      if (printable(text) !== text) node.type = Scalar.QUOTE_DOUBLE;
+    },
+  });
+
+  const text = document.toString({
+    indentSeq: false,
+    lineWidth: 0,
+    doubleQuotedAsJSON: true,
+    directives: false,
+  });
+  // Unlike JSON, YAML has no surrogate pairs.
+  const escapeAstral = (found: string): string =>
+    printable(found) === found ? found : `\\U${(found.codePointAt(0) ?? 0).toString(16).padStart(8, '0')}`;
+  return printableJson(text.replaceAll(/[\u{10000}-\u{10FFFF}]/gu, escapeAstral));
+}
+
+export const OBJECT_FORMAT: Readonly<Record<(typeof OBJECT_FORMATS)[number], ObjectFormat>> = {
+  json: {
+    single: (object) => `${json(object)}\n`,
+    head: '{\n    "apiVersion": "v1",\n    "items": [',
+    item: (object, isFirst) => (isFirst ? '' : ',') + indented(`\n${json(object)}`, ' '.repeat(8)),
+    tail: (isEmpty) =>
+      `${isEmpty ? '' : '\n    '}],\n    "kind": "List",\n    "metadata": {\n        "resourceVersion": ""\n    }\n}\n`,
+  },
+  yaml: {
+    single: yaml,
+    head: 'apiVersion: v1\nitems:',
+    item: (object, isFirst) => (isFirst ? '\n' : '') + yaml([object]),
+    tail: (isEmpty) => `${isEmpty ? ' []\n' : ''}kind: List\nmetadata:\n  resourceVersion: ""\n`,
+  },
+};

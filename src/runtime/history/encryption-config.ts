@@ -1,0 +1,38 @@
+import { parseDocument } from 'yaml';
+import { z } from 'zod';
+import { OperatorError } from '../../base/errors.ts';
+import { type Decryption, type EncryptionKey, PROVIDERS } from '../../undo/kubernetes/decryption.ts';
+import { readTextFile } from '../machine/text-file.ts';
+
+const providerSchema = z.object({ keys: z.array(z.object({ name: z.string(), secret: z.string() })) });
+
+const configSchema = z.object({
+  resources: z.array(z.object({ providers: z.array(z.looseObject({})) })),
+});
+
+/** Reads the file that kube-apiserver takes in `--encryption-provider-config`. No message quotes it. */
+export async function readEncryptionConfig(file: string): Promise<Decryption> {
+  const refuse = (problem: string): never => {
+    throw new OperatorError(`${file} ${problem}`, {
+      hint: 'Specify the file that kube-apiserver has in its --encryption-provider-config.',
+      exitCode: 2,
+    });
+  };
+
+  // With this schema every scalar is text, also a key whose name is a number.
+  const document = parseDocument(await readTextFile(file), { schema: 'failsafe' });
+  const [error] = document.errors;
+  if (error !== undefined) refuse(`is not valid YAML, in line ${error.linePos?.[0].line ?? 1}`);
+
+  const config = configSchema.safeParse(document.toJS()).data ?? refuse('is no EncryptionConfiguration');
+  const keys: EncryptionKey[] = [];
+
+  for (const entry of config.resources.flatMap(({ providers }) => providers)) {
+    for (const provider of PROVIDERS.filter((name) => name in entry)) {
+      const listed = providerSchema.safeParse(entry[provider]).data ?? refuse(`has no keys for ${provider}`);
+      for (const { name, secret } of listed.keys)
+        keys.push({ provider, name, secret: Buffer.from(secret, 'base64') });
+    }
+  }
+  return { file, keys };
+}
