@@ -45,7 +45,9 @@ function download(module: string, minor: number): string {
 
 function addType({ apiVersion, name, fields, isObject }: GoStruct): void {
   const id = `${apiVersion}.${name}`;
-  const known = types.get(id) ?? new Map();
+  // A field that a release has removed is shown only where an older one has set it.
+  const earlier = [...(types.get(id)?.values() ?? [])];
+  const known = new Map(earlier.map((field) => [field.number, { ...field, omitsEmpty: true }]));
   for (const field of fields) known.set(field.number, field);
   types.set(id, known);
 
