@@ -10,7 +10,6 @@ install_tools() {
   install_lacking || note_missing "$lacking"
   for tool in "$@"; do
     case $tool in
-    auger) build_auger || note_missing auger ;;
     ca-tools) build_kubeadm || note_missing kubeadm ;;
     clients) install_clients || note_missing 'client libraries' ;;
     etcd) build_etcd || use_any_etcd ;;
@@ -95,15 +94,6 @@ build_s3_server() {
     return 1
   fi
   build_go_program github.com/versity/versitygw/cmd/versitygw "$versitygw_pinned"
-}
-
-# Builds the decoder of Kubernetes' values that docs/undo.md uses.
-auger_pinned=v1.0.3
-
-build_auger() {
-  if has auger; then return 0; fi
-  build_go_program github.com/etcd-io/auger "$auger_pinned" || return 1
-  export PATH="$PATH:$root/.cache/auger"
 }
 
 # build_go_program PACKAGE VERSION: builds it once, into a folder of its name in .cache.

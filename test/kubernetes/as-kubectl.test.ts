@@ -61,7 +61,10 @@ test('every object of every default kind equals what kubectl gets', async (conte
 
   writeFileSync(join(trial.directory, 'now.db'), await takeSnapshot(trial.etcd3));
   for (const format of ['json', 'yaml']) {
-    const fromFile = await get(trial, `--snapshot ${trial.directory}/now.db --object sa/shop/robot -o ${format}`);
+    const fromFile = await get(
+      trial,
+      `--snapshot ${trial.directory}/now.db --object sa/shop/robot -o ${format}`,
+    );
     const wanted = await trial.shell(`kubectl get serviceaccount robot --namespace shop -o ${format}`);
     expect(fromFile.stdout).toBe(wanted);
   }
@@ -82,7 +85,8 @@ test('the values of each provider are shown only with kube-apiserver’s keys', 
     kubectl --namespace shop create configmap db --from-literal user=alice`);
   await trial.archived();
 
-  const selection = '--object cm/shop/db --object secret/shop/db --object sa/shop/db --object ns/shop -o json';
+  const selection =
+    '--object cm/shop/db --object secret/shop/db --object sa/shop/db --object ns/shop -o json';
   const file = join(trial.directory, 'keys.json');
   writeFileSync(file, JSON.stringify({ resources }));
   const opened = await get(trial, `${selection} --encryption-provider-config ${file}`);

@@ -22,7 +22,10 @@ const container = {
   resources: { limits: { cpu: '500m' } },
   readinessProbe: { httpGet: { port: 'http' } },
 };
-const template = { metadata: { labels }, spec: { containers: [container], automountServiceAccountToken: false } };
+const template = {
+  metadata: { labels },
+  spec: { containers: [container], automountServiceAccountToken: false },
+};
 const pods = { selector: { matchLabels: labels }, template };
 const jobTemplate = { spec: { template: { spec: { ...template.spec, restartPolicy: 'Never' } } } };
 const claim = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };

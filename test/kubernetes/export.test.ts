@@ -15,11 +15,24 @@ test('an exported namespace is applied under another name, and serves beside the
   await trial.startControlPlane('control-1');
   await trial.startNode('node-1');
   const awaitServing = (namespace: string): Promise<unknown> =>
-    until(`${namespace} to serve`, STEP_MS_MAX, async () => (await answering(trial, namespace, 'web')).length > 0);
+    until(
+      `${namespace} to serve`,
+      STEP_MS_MAX,
+      async () => (await answering(trial, namespace, 'web')).length > 0,
+    );
 
   await createShop(trial, 'shop', createChance(SEED).stream('shop'));
   await trial.kubectl('-n', 'shop', 'create', 'configmap', 'flags', '--from-literal=sale=no');
-  await trial.kubectl('-n', 'shop', 'expose', 'deployment', 'web', '--name=public', '--type=NodePort', '--port=80');
+  await trial.kubectl(
+    '-n',
+    'shop',
+    'expose',
+    'deployment',
+    'web',
+    '--name=public',
+    '--type=NodePort',
+    '--port=80',
+  );
   await awaitServing('shop');
 
   const words = `backup get --namespace shop --at ${await archived(trial)} -o yaml --export`;
@@ -30,10 +43,19 @@ test('an exported namespace is applied under another name, and serves beside the
   writeFileSync(file, stdout);
   await trial.kubectl('create', 'namespace', 'scratch');
   const applied = await trial.kubectl('-n', 'scratch', 'apply', '-f', file);
-  expect(applied).not.toMatch(/^(pod|replicaset|endpoint|event|namespace|persistentvolumeclaim)|kube-root-ca/m);
+  expect(applied).not.toMatch(
+    /^(pod|replicaset|endpoint|event|namespace|persistentvolumeclaim)|kube-root-ca/m,
+  );
 
   await awaitServing('scratch');
   await awaitServing('shop');
-  const data = await trial.kubectl('-n', 'scratch', 'get', 'cm/flags', 'secret/password', '-o=jsonpath={..data}');
+  const data = await trial.kubectl(
+    '-n',
+    'scratch',
+    'get',
+    'cm/flags',
+    'secret/password',
+    '-o=jsonpath={..data}',
+  );
   expect(data).toBe(`{"sale":"no"} {"value":"${btoa('old')}"}`);
 });

@@ -5,7 +5,6 @@ import { quote } from '../../src/base/shell-quote.ts';
 import { takeSnapshot } from '../archive/lone-etcd.ts';
 import { PROGRAM } from '../built-program.ts';
 import { blocksUnder } from '../manual/command-blocks.ts';
-import { skipWithout } from '../needs.ts';
 import { startUndoTrial } from './undo-trial.ts';
 
 const [UNDO = '', DECODE = ''] = blocksUnder('docs/undo.md', 'From a snapshot file').map(
@@ -50,7 +49,6 @@ test('the manual’s commands bring a Secret back from a snapshot file, through 
 });
 
 test('the manual’s command prints a deleted Secret as YAML', async (context) => {
-  skipWithout(context, 'auger');
   const { before, shell } = await deleteAfterSnapshot(context);
   const [uid, password] = before.split(' ');
 
