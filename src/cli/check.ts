@@ -38,7 +38,7 @@ export function register(command: Command): void {
       if (directory !== null && isFollowerDirectory(directory)) throw followerError(directory);
 
       const { options, doubts } = await readOptions(inputs, signal);
-      for (const { message } of await admitDoubts(doubts, options)) printNote(String(message));
+      for (const warning of admitDoubts(doubts)) printNote(warning);
       if (directory !== null && (await isDirectory(directory)))
         noteCircumstances({ configuration: findDirectoryToEdit(directory) });
 

@@ -7,7 +7,7 @@ import type { Command } from 'commander';
 export function normalizeBooleanFlags(argv: readonly string[], program: Command): readonly string[] {
   const options = commandsIn(program).flatMap((command) => command.options);
   const isSwitch = (name: string): boolean => {
-    const sameName = options.filter(({ long }) => long === name);
+    const sameName = options.filter(({ long, short }) => long === name || short === name);
     return sameName.length > 0 && sameName.every(({ required, optional }) => !required && !optional);
   };
   return argv.flatMap((word) => {

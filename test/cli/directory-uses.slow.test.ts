@@ -104,7 +104,11 @@ const TAKEN = new Map([
   ...each(['restore', 'drill run --no-scheduler'], ARCHIVE),
   ...each(['restore --into-cluster'], CONNECTION),
   ...each(['backup undo --to=1', 'drill run'], BOTH),
-  ...each([`recovery list --archive=${archive}`, `backup copy ${archive} s3://other/etcd`], KEY),
+  ...each(
+    [`recovery list --archive=${archive}`, `backup copy ${archive} s3://other/etcd --to-s3-endpoint=a`],
+    KEY,
+  ),
+  ...each([`backup copy ${archive} s3://other/etcd`], { ...KEY, toS3Endpoint: COPY.s3Endpoint }),
   ...each([`backup copy ${archive} s3://bucket/etcd`], { ...KEY, ...TO_COPY, toKeyFile: COPY.keyFile }),
   ...each([`backup copy ${archive} s3://bucket/etcd --decrypt`], { ...KEY, ...TO_COPY }),
   ...each(['proxy', 'proxy status'], PROXY),
@@ -286,11 +290,10 @@ describe('the environment', () => {
   });
 
   test.for(['backup copy /a /b', 'proxy status'])(
-    'does not stop %s by a directory that is unreadable',
+    'stops %s by a directory that is unreadable',
     async (line) => {
       vi.stubEnv('ETCD_MESOS_CONFIG', root);
-      expect((await parsed(line, null)).said).toContain('ETCD_MESOS_CONFIG is ignored');
-      await expect(parsed(line, root)).rejects.toThrow('cannot be read');
+      await expect(parsed(line, null)).rejects.toThrow('cannot be read');
     },
   );
 });

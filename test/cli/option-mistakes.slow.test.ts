@@ -1,15 +1,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, type TestContext, test } from 'vitest';
 import { FOLLOWER_PREFIX } from '../../src/backup/follow/follower-names.ts';
 import { createArchive } from '../../src/backup/log/archive.ts';
 import { variableOf } from '../../src/protocol/options/options.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
-import { openFileStateStore } from '../../src/runtime/state/file-state-store.ts';
 import { never } from '../backup/sample-log.ts';
 import { PROGRAM } from '../built-program.ts';
 import { temporaryDirectory } from '../proxy/proxy-process.ts';
@@ -168,54 +165,23 @@ describe.for(SERVICES)('$command', (service) => {
     ];
 
     const { output, end } = await start(context, service, settings, { awaited: 'set twice' });
-    expect(end).toBe(service.command === 'scheduler' ? 2 : 'started');
+    expect(end).toBe(service.command === 'proxy' ? 'started' : 2);
     expect(output.match(/--[\w-]+ is set twice/g)).toEqual(['--log-level is set twice']);
   });
 });
 
-test('a follower that has run before keeps to its last endpoints if the earlier ones are refused', async (context) => {
-  const server = createServer((_, response) => response.end()).listen(0, '127.0.0.1');
-  context.onTestFinished(() => void server.close());
-  await once(server, 'listening');
-
-  const wrongScheme = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const settings = [wrongScheme, NOWHERE].map(
-    (value): Setting => ({ source: 'flag', name: 'endpoints', value }),
-  );
-  const needed = { archive: 'backups', port: '0', 'state-dir': 'state' };
-  const service = { command: 'backup follow', file: 'follower.json', needed, folder: '', list: '' };
-  const awaited = NOWHERE;
-  expect((await start(context, service, settings, { awaited })).output).not.toContain('set twice');
-
+test('a misspelt key stops a follower although its archive exists', async (context) => {
   const home = temporaryDirectory(context);
-  const store = await openFileStateStore(join(home, 'state'));
-  await store.save(Buffer.from(JSON.stringify({ follower: { id: 'a', archive: null } })), null);
-  await store.close();
+  await createArchiveIn(join(home, 'backups'));
+  const service = SERVICES.at(-1) ?? expect.unreachable();
+  const settings: readonly Setting[] = [
+    { source: 'variable', name: 'archive-keyfile', value: 'archive.key' },
+  ];
 
-  const { output } = await start(context, service, settings, { home, awaited });
-  expect(output).toContain('--endpoints is set twice');
-  expect(output.split('set twice')[1]).toContain(NOWHERE);
+  const { output, end } = await start(context, service, settings, { home });
+  expect(end).toBe(2);
+  expect(output).toContain('ETCD_MESOS_ARCHIVE_KEYFILE');
 });
-
-test.for(['archive-keyfile', 'archive-copy-keyfile'])(
-  'with a misspelt %s, an archive goes on, but gets no new second location',
-  async (name, context) => {
-    const home = temporaryDirectory(context);
-    await createArchiveIn(join(home, 'backups'));
-    const service = SERVICES.at(-1) ?? expect.unreachable();
-    const settings: readonly Setting[] = [
-      { source: 'variable', name, value: 'archive.key' },
-      { source: 'key', name: 'archive-copy', value: 'copy' },
-    ];
-
-    const { output, end } = await start(context, service, settings, { home });
-    expect([end, existsSync(join(home, 'copy'))]).toEqual([2, false]);
-    expect(output).toContain(variableOf(name));
-
-    await createArchiveIn(join(home, 'copy'));
-    expect((await start(context, service, settings, { home })).end).toBe('started');
-  },
-);
 
 async function createArchiveIn(directory: string): Promise<void> {
   const store = await openDirectoryArchiveStore(directory);

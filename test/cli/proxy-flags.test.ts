@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { expect, test } from 'vitest';
+import { readRows } from '../../src/cli/common/read-rows.ts';
 import {
   conflictIn,
   type ProxyFlags,
@@ -11,8 +12,9 @@ import {
 
 function flagsOf(line: string): ProxyFlags {
   const command = new Command().exitOverride().configureOutput({ writeErr: () => undefined });
-  for (const option of proxyOptions({})) command.addOption(option);
-  return command.parse(withTwoDashes(line.split(' ').filter(Boolean)), { from: 'user' }).opts<ProxyFlags>();
+  for (const option of proxyOptions()) command.addOption(option);
+  readRows(command.parse(withTwoDashes(line.split(' ').filter(Boolean)), { from: 'user' }), {});
+  return command.opts<ProxyFlags>();
 }
 const optionsOf = (line: string) => roleOptionsOf(flagsOf(line), {});
 
@@ -48,16 +50,16 @@ test('the command line of 2015 works', () => {
 });
 
 test.for([
-  ['--listen-client-urls=2379', 'a URL with a port from 0 to 65535'],
-  ['--listen-client-urls=http://127.0.0.1', 'a URL with a port'],
+  ['--listen-client-urls=2379', 'URLs with a port from 0 to 65535'],
+  ['--listen-client-urls=http://127.0.0.1', 'URLs with a port'],
   ['--listen-client-urls=http://127.0.0.1:70000', 'from 0 to 65535'],
-  ['--listen-client-urls=unix://', 'a socket file'],
-  ['--listen-client-urls=unix:///run/', 'a socket file'],
+  ['--listen-client-urls=unix://', 'socket files'],
+  ['--listen-client-urls=unix:///run/', 'socket files'],
   [`--listen-client-urls=unix:///${'é'.repeat(53)}`, 'at most 105 bytes'],
-  ['--listen-metrics-urls=unix:///run/status.sock', 'a URL with a port'],
+  ['--listen-metrics-urls=unix:///run/status.sock', 'URL with a port'],
   ['--listen-metrics-urls=https://127.0.0.1:2381', 'one http:// URL'],
-  ['--scheduler=zk://a/etcd', 'list of addresses'],
-  [`--scheduler=${'a,'.repeat(16)}a`, 'more than 16 entries'],
+  ['--scheduler=zk://a/etcd', '16 addresses'],
+  [`--scheduler=${'a,'.repeat(16)}a`, 'up to 16'],
   ['--master=zk://a:2181', 'ZooKeeper address'],
   ['--discovery-srv=_etcd-client._tcp.etcd.mesos', 'without _etcd-client._tcp'],
   ['--allow-origins=admin.example', 'origins without a path'],
@@ -110,13 +112,16 @@ test('a secret needs its principal', () => {
   expect(conflictIn(flagsOf('--secret-file s --principal p'))).toBeNull();
 });
 
-test('what the proxy connects to adds up, and what it opens keeps its last value', () => {
+test('repeated lists add up', () => {
   const line =
     '--scheduler=a:1 --scheduler=b:1 --listen-client-urls=0.0.0.0:1 --listen-client-urls=127.0.0.1:1 ' +
     '--allow-origins=* --allow-origins=https://a.example';
   expect(optionsOf(line)).toMatchObject({
     schedulers: ['http://a:1', 'http://b:1'],
-    listen: [{ host: '127.0.0.1', port: 1 }],
-    allowedOrigins: ['https://a.example'],
+    listen: [
+      { host: '0.0.0.0', port: 1 },
+      { host: '127.0.0.1', port: 1 },
+    ],
+    allowedOrigins: ['*', 'https://a.example'],
   });
 });

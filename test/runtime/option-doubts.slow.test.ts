@@ -1,45 +1,31 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, type TestContext, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { resolveFollowOptions } from '../../src/protocol/options/follower-rules.ts';
 import { resolveOptions } from '../../src/protocol/options/option-sources.ts';
 import { admitDoubts } from '../../src/runtime/option-doubts.ts';
-import { openFileStateStore } from '../../src/runtime/state/file-state-store.ts';
 import { temporaryDirectory } from '../proxy/proxy-process.ts';
 
 type Environment = Readonly<Record<string, string>>;
 
-async function admitFollower(home: string, environment: Environment, values: object = {}): Promise<string> {
+function admitFollower(home: string, environment: Environment, values: object = {}): string {
   const content = { endpoints: 'a:1', archive: 'backups', ...values };
   const file = { name: join(home, 'follower.json'), content };
-  const { options, doubts } = resolveFollowOptions({ argv: [], environment, file }, join(home, 'state'));
-
-  const findings = await admitDoubts(doubts, options);
-  return findings.map(({ message }) => String(message)).join('\n');
-}
-
-async function createUsedHome(context: TestContext): Promise<string> {
-  const home = temporaryDirectory(context);
-  const store = await openFileStateStore(join(home, 'state'));
-  await store.save(Buffer.from('{}'), null);
-  await store.close();
-  return home;
+  const { doubts } = resolveFollowOptions({ argv: [], environment, file }, join(home, 'state'));
+  return admitDoubts(doubts).join('\n');
 }
 
 test.for(['KEY_FILE', 'ENCRYPTION_KEY_FILE', 'BACKUP_KEY_FILE', 'ARCHIVE_KEY', 'ARCHIVE_KEYFILE'])(
-  'ETCD_MESOS_%s gives no new archive without a key, and an old one is told how to get one',
-  async (name, context) => {
+  'ETCD_MESOS_%s is refused beside an archive without a key',
+  (name, context) => {
     const environment = { [`ETCD_MESOS_${name}`]: '/key' };
-    await expect(admitFollower(temporaryDirectory(context), environment)).rejects.toThrow(name);
-
-    const warning = await admitFollower(await createUsedHome(context), environment);
-    expect(warning).toMatch(/The archive is not encrypted.*--to-key-file/);
+    expect(() => admitFollower(temporaryDirectory(context), environment)).toThrow(name);
   },
 );
 
-test('another tool’s key does not matter to an archive that has its own', async (context) => {
+test('another tool’s key does not matter to an archive that has its own', (context) => {
   const values = { 'archive-key-file': 'key' };
-  expect(await admitFollower(temporaryDirectory(context), { ETCD_MESOS_SSH_KEY: '/key' }, values)).toBe('');
+  expect(admitFollower(temporaryDirectory(context), { ETCD_MESOS_SSH_KEY: '/key' }, values)).toBe('');
 });
 
 test('a key file that is a port variable is not dropped in silence', () => {
@@ -48,35 +34,35 @@ test('a key file that is a port variable is not dropped in silence', () => {
     environment: {},
     file: null,
   });
-  expect(resolveFollowOptions(inputs('--endpoints=a:1'), '/state').options.archiveKeyFile).toBe('$PORT0');
-  expect(resolveOptions(inputs('--master=a:1')).doubts).toMatchObject([{ keyOf: 'archive' }]);
+  const services = [
+    resolveFollowOptions(inputs('--endpoints=a:1'), '/state'),
+    resolveOptions(inputs('--master=a:1')),
+  ];
+  for (const { doubts } of services) expect(() => admitDoubts(doubts)).toThrow('looks like a key');
 });
 
-test('a mistaken folder that is in use must be moved', async (context) => {
-  const home = temporaryDirectory(context);
-  const folder = join(home, '$HOME/backups');
-  mkdirSync(folder, { recursive: true });
-  expect(await admitFollower(home, {}, { archive: '$HOME/backups' })).toContain(`move ${folder} to`);
+test('null in the file is refused', (context) => {
+  expect(() => admitFollower(temporaryDirectory(context), {}, { 'archive-key-file': null })).toThrow(
+    'not null',
+  );
 });
 
 test.for(['{BACKUP:-/srv}/x', '{CLUSTER}'])(
-  'a new archive below the variable %s is refused',
-  async (rest, context) => {
+  'an archive below the variable %s is refused',
+  (rest, context) => {
     const values = { archive: `backups/$${rest}` };
-    await expect(admitFollower(temporaryDirectory(context), {}, values)).rejects.toThrow(
-      'no shell has replaced',
-    );
+    expect(() => admitFollower(temporaryDirectory(context), {}, values)).toThrow('no shell has replaced');
   },
 );
 
-test.for(['false', '$HOME/copy'])(
-  'beside an existing archive, the second location %s is refused unless it exists too',
-  async (name, context) => {
-    const home = await createUsedHome(context);
-    const values = { 'archive-copy': name };
-    await expect(admitFollower(home, {}, values)).rejects.toThrow('archive-copy');
+test.for([
+  ['archive', '$HOME/backups'],
+  ['archive-copy', 'false'],
+  ['archive-copy', '$HOME/copy'],
+] as const)('%s in %s is refused unless that exists, and must then be moved', ([name, folder], context) => {
+  const home = temporaryDirectory(context);
+  expect(() => admitFollower(home, {}, { [name]: folder })).toThrow(name);
 
-    mkdirSync(join(home, name), { recursive: true });
-    expect(await admitFollower(home, {}, values)).toContain(`move ${join(home, name)} to`);
-  },
-);
+  mkdirSync(join(home, folder), { recursive: true });
+  expect(admitFollower(home, {}, { [name]: folder })).toContain(`move ${join(home, folder)} to`);
+});

@@ -103,13 +103,6 @@ export const SCHEDULER_PROBLEMS = {
     remedy: 'Close it, or type the unsafe choice, as docs/security.md lists them.',
     next: { advice: 'To see the backups:', command: 'backup status' },
   }),
-  'option-mistaken': row('warning', 'service', 'Warning', {
-    meaning:
-      'A variable is misspelt, or a path is `false` or has a `$VARIABLE`. A new service would be refused.',
-    remedy:
-      'Do as the message says. Backups stay where and how they were written, so copy those that you need.',
-    next: { advice: 'To see where they are:', command: 'backup status' },
-  }),
   'start-option-left': row('warning', 'service', 'Warning', {
     meaning:
       'An option for one start, such as `--bootstrap=restore`, is still set. It would apply again if the scheduler lost its state. [`start`](start.md#options-for-one-start) removes it.',

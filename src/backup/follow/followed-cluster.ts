@@ -21,8 +21,6 @@ import type { RaftPosition } from './raft-position.ts';
 export interface FollowedClusterOptions {
   /** The client URLs. Like `etcdctl`, a follower uses no others. */
   readonly endpoints: readonly string[];
-  /** Those of them that may continue the archived history, but never replace it. */
-  readonly overridden?: readonly string[];
   readonly connect: (url: string) => HistoryClient;
   readonly clock: Clock;
   readonly log: Logger;
@@ -249,13 +247,9 @@ export class FollowedCluster {
     const end = history && { ...history, events: [...history.events] };
     const isTrusted = !comparesKeys && this.#select('serving').includes(endpoint);
 
-    const verdict = await this.#ask(endpoint, signal, async (client, within) => {
-      const found = await judge(client, end, isTrusted, within);
-      if (found.kind !== 'other' || !this.#options.overridden?.includes(endpoint.url)) return found;
-
-      const problem = `${found.reason}, and only the last --endpoints can begin a new epoch`;
-      throw new EtcdError('other', problem);
-    });
+    const verdict = await this.#ask(endpoint, signal, (client, within) =>
+      judge(client, end, isTrusted, within),
+    );
     // A status alone must not overrule a comparison that has failed in the meantime.
     const isOutdated = history !== this.#history || (isTrusted && endpoint.state !== 'serving');
     if (!isOutdated) this.#noteVerdict(endpoint, verdict);

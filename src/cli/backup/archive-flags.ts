@@ -1,11 +1,12 @@
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import { withAbsoluteTime } from '../../backup/restore/restore-target.ts';
-import { archiveLocationKind } from '../../protocol/options/archive-options.ts';
-import { PLACE_OPTIONS } from '../../protocol/stores/place-options.ts';
+import { ARCHIVE_OPTIONS } from '../../protocol/options/archive-options.ts';
+import { PLACE_OPTIONS, prefixed } from '../../protocol/stores/place-options.ts';
 import { URL_EXAMPLES } from '../../protocol/stores/store-kinds.ts';
 import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
-import { integerParser, parserOf } from '../common/option-values.ts';
+import { RowOption } from '../common/option-rows.ts';
+import { integerParser } from '../common/option-values.ts';
 import { SHARED_HEADINGS } from '../help/headings.ts';
 
 export interface ArchiveFlags extends ArchiveLocation {
@@ -14,15 +15,14 @@ export interface ArchiveFlags extends ArchiveLocation {
 
 /** Adds the options of commands that open an archive. */
 export function addArchiveOptions(command: Command, { isOptional = false } = {}): Command {
-  return addAccessOptions(
-    command.addOption(
-      new Option('--archive <location>', `Directory or ${URL_EXAMPLES} of the archive`)
-        .helpGroup(SHARED_HEADINGS.archive)
-        .env('ETCD_MESOS_ARCHIVE')
-        .argParser(parserOf(archiveLocationKind))
-        .makeOptionMandatory(!isOptional),
-    ),
-  );
+  const about = `Directory or ${URL_EXAMPLES} of the archive`;
+  command.addOption(new RowOption(ARCHIVE_OPTIONS.archive, about).helpGroup(SHARED_HEADINGS.archive));
+
+  return addAccessOptions(command).hook('preAction', () => {
+    const { archive, snapshot } = command.opts<{ archive?: string; snapshot?: string }>();
+    if (!isOptional && (archive ?? snapshot) === undefined)
+      command.error("error: required option '--archive <location>' not specified");
+  });
 }
 
 /** Adds the options that say how an archive is reached. */
@@ -31,11 +31,12 @@ export function addAccessOptions(command: Command): Command {
 }
 
 export function addPlaceOptions(command: Command, place: 'archive' | 'copy'): Command {
-  for (const { name, scheme, kind, placeholder, namesServer, ...texts } of PLACE_OPTIONS) {
-    const flag = `--${place === 'copy' ? 'to-' : ''}${name}${placeholder === undefined ? '' : ` <${placeholder}>`}`;
-    const option = new Option(flag, texts[place].command ?? `Like --${name}, for the copy`);
-    option.helpGroup(SHARED_HEADINGS[place === 'copy' ? 'copy' : (scheme ?? 'archive')]);
-    command.addOption(option.required && namesServer !== true ? option.argParser(parserOf(kind)) : option);
+  const isCopy = place === 'copy';
+  for (const { key, name, scheme, ...texts } of PLACE_OPTIONS) {
+    const spec = ARCHIVE_OPTIONS[prefixed(isCopy ? 'archiveCopy' : 'archive', key)];
+    const about = texts[place].command ?? `Like --${name}, for the copy`;
+    const heading = SHARED_HEADINGS[isCopy ? 'copy' : (scheme ?? 'archive')];
+    command.addOption(new RowOption(spec, about, isCopy ? `to-${name}` : name).helpGroup(heading));
   }
   return command;
 }

@@ -4,6 +4,7 @@ import { archiveLocationKind } from '../../protocol/options/archive-options.ts';
 import { placeValuesOf } from '../../protocol/stores/place-options.ts';
 import { URL_EXAMPLES } from '../../protocol/stores/store-kinds.ts';
 import type { CopyReport } from '../../runtime/archive/copy-archive.ts';
+import { valuesFrom } from '../common/option-rows.ts';
 import { parserOf } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
 import { type ArchiveFlags, addAccessOptions, addPlaceOptions } from './archive-flags.ts';
@@ -32,10 +33,9 @@ async function copy(from: string, to: string, flags: CopyFlags, command: Command
     import('../../runtime/archive/copy-archive.ts'),
     import('../../runtime/restore/interruptible.ts'),
   ]);
-  // A directory's credentials are for its own locations. Its key is never sent, and keeps the copy from being plain.
-  const typed = Object.entries(flags).filter(([name]) => command.getOptionValueSource(name) !== 'config');
+  // Only typed credentials are meant for both. The key is never sent, and keeps the copy from being plain.
   const inherited = {
-    ...Object.fromEntries(typed),
+    ...valuesFrom(command, 'cli'),
     keyFile: flags.decrypt === true ? undefined : flags.keyFile,
   };
   const target = { ...placeValuesOf(flags, 'to', inherited), archive: to, optionPrefix: '--to-' };

@@ -1,14 +1,14 @@
 import { statSync } from 'node:fs';
 import { type Command, Option } from 'commander';
-import { describeError } from '../../base/errors.ts';
 import { OPTION_HEADINGS } from '../../protocol/options/option-headings.ts';
+import { variableOf } from '../../protocol/options/options.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { noteCircumstances } from './advised-options.ts';
 import { dcosMode } from './dcos-mode.ts';
-import { type DirectoryPart, optionOf, partsForFollower, pathOf, useOf } from './directory-uses.ts';
+import { type DirectoryPart, optionOf, partsForFollower, useOf } from './directory-uses.ts';
+import { isOpen, offer, RowOption, rowsOf } from './option-rows.ts';
 import { printNote } from './output.ts';
 import { admitOverrides, overridesIn, tokenOverrides } from './overrides.ts';
-import { parseProxyValues } from './proxy-values.ts';
 
 /* With a cluster's directory, a command takes from there what neither a flag nor a variable has set. */
 
@@ -25,6 +25,7 @@ function isDirectory(name: unknown): name is string {
 }
 
 const loadDefaults = () => import('../../install/setup/command-defaults.ts');
+const loadLocations = () => import('./location-values.ts');
 
 /** Adds `--config` to the command and its subcommands. */
 export function acceptDirectory(command: Command): void {
@@ -33,56 +34,85 @@ export function acceptDirectory(command: Command): void {
   if (isGroup || typeof useOf(command) === 'string') return;
   const option = configOption('The configuration directory, which supplies the options that you omit');
   command.addOption(option.helpGroup(OPTION_HEADINGS.usual));
-  // Commander asks for mandatory options before any hook runs.
-  const waiveArchive = (): void => void optionOf(command, 'archive')?.makeOptionMandatory(false);
-  command.on('option:config', waiveArchive);
-  command.on('optionEnv:config', (name: unknown) => isDirectory(name) && waiveArchive());
 }
 
-/** Release 0.6 ran these without a look at ETCD_MESOS_CONFIG, so a directory that cannot be read does not stop them. */
-const RUN_WITHOUT_DIRECTORY = ['backup copy', 'proxy status'];
-
+/** Resolves the options of any command from its flags, its variables and its directory. */
 export async function applyDirectory(running: Command): Promise<void> {
   const use = useOf(running);
   if (use === 'as-scheduler') return await admitSchedulerOverrides(running);
   if (typeof use === 'string') return;
+
   // Commander gives an option to the outermost command that has it.
   const command = running.parent !== null && optionOf(running.parent, 'config') ? running.parent : running;
-  const parts = typeof use === 'function' ? use(command) : use;
-  const { config } = command.opts<{ config?: string }>();
-  if (config === undefined) return;
-  if (!isDirectory(config) && !parts.includes('options'))
-    return isTyped(command) ? command.error(`error: --config ${config} is not a directory`) : undefined;
+  const wanted = typeof use === 'function' ? use(command) : use;
+  const directory = findDirectory(command, wanted);
 
-  const { isFollowerDirectory } = await import('../../runtime/follower/follower-config.ts');
-  const isFollower = isFollowerDirectory(config);
-  noteCircumstances({ isFollower });
-  const overrides: string[] = [];
-  try {
-    for (const part of isFollower ? partsForFollower(command, parts) : parts)
-      overrides.push(...(await TAKERS[part](command, config)));
-  } catch (error) {
-    if (isTyped(command) || !RUN_WITHOUT_DIRECTORY.includes(pathOf(running))) throw error;
-    printNote(`ETCD_MESOS_CONFIG is ignored: ${describeError(error)}`);
-  }
+  const isFollower =
+    directory !== undefined &&
+    (await import('../../runtime/follower/follower-config.ts')).isFollowerDirectory(directory);
+  if (directory !== undefined) noteCircumstances({ isFollower });
+  const parts = isFollower ? partsForFollower(command, wanted) : wanted;
 
-  if (isTyped(command)) admitOverrides(running, overrides, config);
+  const overrides = [...(await takeRows(command, parts, directory))];
+  for (const part of parts) overrides.push(...(await takePart(part, command, directory)));
+
+  if (directory !== undefined && isTyped(command)) admitOverrides(running, overrides, directory);
 }
 
-/** Resolves with the settings of the environment that name another cluster than the directory. */
-type Taker = (command: Command, directory: string) => Promise<readonly string[]>;
+function findDirectory(command: Command, parts: readonly DirectoryPart[]): string | undefined {
+  const { config } = command.opts<{ config?: string }>();
+  if (config === undefined || isDirectory(config) || parts.includes('options')) return config;
 
-const TAKERS: Readonly<Record<DirectoryPart, Taker>> = {
-  connection: takeConnection,
-  archive: takeArchive,
-  'drill-archive': takeDrillArchive,
-  'two-locations': takeTwoLocations,
-  follower: takeFollower,
-  'etcd-access': takeEtcdAccess,
-  'no-scheduler': takeNoScheduler,
-  proxy: takeProxy,
-  options: takeOptions,
-};
+  return isTyped(command) ? command.error(`error: --config ${config} is not a directory`) : undefined;
+}
+
+/** Like each taker, resolves with the settings of the environment that name another cluster than the directory. */
+async function takeRows(
+  command: Command,
+  parts: readonly DirectoryPart[],
+  directory: string | undefined,
+): Promise<readonly string[]> {
+  if (rowsOf(command).length === 0) return [];
+  if (parts.includes('proxy')) return await takeProxy(command, directory);
+
+  // As in `ETCD_MESOS_SCHEDULER=$STAGING`, where the default would be another cluster.
+  for (const name of ['scheduler', 'archive'].filter((one) => process.env[variableOf(one)] === '')) {
+    const isRow = optionOf(command, name) instanceof RowOption;
+    if (isRow && isOpen(command, name)) command.error(`error: ${variableOf(name)} must not be empty`);
+  }
+
+  const { readRows } = await import('./read-rows.ts');
+  for (const warning of readRows(command, process.env).warnings) printNote(warning);
+  return [];
+}
+
+async function takePart(
+  part: DirectoryPart,
+  command: Command,
+  directory: string | undefined,
+): Promise<readonly string[]> {
+  switch (part) {
+    case 'archive':
+      return await (await loadLocations()).takeArchive(command, directory);
+    case 'drill-archive':
+      return await (await loadLocations()).takeDrillArchive(command, directory);
+    case 'two-locations':
+      return await (await loadLocations()).takeTwoLocations(command, directory);
+    case 'etcd-access':
+      return await (await loadLocations()).takeEtcdAccess(command, directory);
+    case 'connection':
+      return directory === undefined ? [] : await takeConnection(command, directory);
+    case 'follower':
+      return directory === undefined ? [] : await takeFollower(command, directory);
+    case 'options':
+      return directory === undefined ? [] : await takeOptions(command, directory);
+    case 'no-scheduler':
+      offer(command, { scheduler: false });
+      return [];
+    case 'proxy':
+      return [];
+  }
+}
 
 async function takeConnection(command: Command, directory: string): Promise<readonly string[]> {
   const { connectionDefaults } = await loadDefaults();
@@ -113,36 +143,6 @@ async function takeToken(command: Command, tokenFile: unknown): Promise<readonly
 
 const unrooted = (service: string): string => service.replace(/^\//, '');
 
-async function takeArchive(command: Command, directory: string): Promise<readonly string[]> {
-  const overrides = await offerArchive(command, directory);
-  if (command.getOptionValue('archive') !== undefined) return overrides;
-
-  const { SetupError } = await import('../../install/setup/setup.ts');
-  throw new SetupError('directory-incomplete', `the options in ${directory} name no archive`);
-}
-
-async function takeDrillArchive(command: Command, directory: string): Promise<readonly string[]> {
-  if (command.getOptionValueSource('archive') === 'env' && command.getOptionValue('scheduler') !== false)
-    command.setOptionValueWithSource('archive', undefined, 'default');
-
-  return await offerArchive(command, directory);
-}
-
-async function offerArchive(command: Command, directory: string): Promise<readonly string[]> {
-  const { archiveDefaults, isOwnLocation } = await loadDefaults();
-  const values = await archiveDefaults(directory, command.opts());
-  offer(command, values);
-
-  const overrides = overridesIn(command, { archive: values['archive'] });
-  return overrides.length > 0 && (await isOwnLocation(directory, command.opts())) ? [] : overrides;
-}
-
-async function takeTwoLocations(command: Command, directory: string): Promise<readonly string[]> {
-  const [from = '', to = '']: readonly string[] = command.processedArgs;
-  offer(command, await (await loadDefaults()).copyDefaults(directory, { from, to }, command.opts()));
-  return [];
-}
-
 async function takeFollower(command: Command, directory: string): Promise<readonly string[]> {
   const { scheduler, tokenFile } = await (await loadDefaults()).followerDefaults(directory);
   offer(command, { scheduler });
@@ -152,38 +152,20 @@ async function takeFollower(command: Command, directory: string): Promise<readon
   return isOwn ? await takeToken(command, tokenFile) : overridesIn(command, { scheduler });
 }
 
-function takeNoScheduler(command: Command): Promise<readonly string[]> {
-  offer(command, { scheduler: false });
-  return Promise.resolve([]);
-}
-
-async function takeEtcdAccess(command: Command, directory: string): Promise<readonly string[]> {
-  const { endpoints, cert, etcdUser } = command.opts<{
-    endpoints: string[];
-    cert?: string;
-    etcdUser?: string;
-  }>();
-  const values = await (await loadDefaults()).etcdAccessDefaults(directory, endpoints);
-
-  // Another certificate or user would not fit the follower's key or password.
-  offer(command, (cert ?? etcdUser) === undefined ? values : { cacert: values['cacert'] });
-  return [];
-}
-
-async function takeProxy(command: Command, directory: string): Promise<readonly string[]> {
-  const values = await (await loadDefaults()).proxyDefaults(directory);
-  const isUsed = (name: string): boolean => isOpen(command, name);
-  offer(command, parseProxyValues(command, { options: command.options, values, source: directory, isUsed }));
+async function takeProxy(command: Command, directory: string | undefined): Promise<readonly string[]> {
+  const file = directory === undefined ? null : await (await loadDefaults()).readProxyFile(directory);
+  const { warnings, stored } = (await import('./read-rows.ts')).readRows(command, process.env, file);
+  command.setOptionValue('warnings', warnings);
 
   // Each source leads to a cluster. So if the file has one, it has also chosen to do without the others.
-  const { master, scheduler, 'discovery-srv': discoverySrv } = values;
+  const { frameworkName, proxyTokenFile, master, scheduler, discoverySrv } = stored;
   const absent = (master ?? scheduler ?? discoverySrv) === undefined ? null : '';
   return overridesIn(command, {
-    frameworkName: values['framework-name'],
+    frameworkName,
     master: master ?? absent,
     scheduler: scheduler ?? absent,
     discoverySrv: discoverySrv ?? absent,
-    proxyTokenFile: values['proxy-token-file'],
+    proxyTokenFile,
   });
 }
 
@@ -210,14 +192,3 @@ async function admitSchedulerOverrides(command: Command): Promise<void> {
 }
 
 const isTyped = (command: Command): boolean => command.getOptionValueSource('config') === 'cli';
-
-const isOpen = (command: Command, name: string): boolean =>
-  (command.getOptionValueSource(name) ?? 'default') === 'default';
-
-/** Sets the options that are open. */
-function offer(command: Command, values: object): void {
-  for (const [name, value] of Object.entries(values)) {
-    const isWanted = optionOf(command, name) !== undefined && isOpen(command, name);
-    if (value != null && isWanted) command.setOptionValueWithSource(name, value, 'config');
-  }
-}

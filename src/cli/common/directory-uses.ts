@@ -12,7 +12,7 @@ export type DirectoryPart =
   | 'two-locations'
   /** A follower's address and token. */
   | 'follower'
-  /** A follower's certificate and user for etcd, if the typed endpoints are its own. */
+  /** The certificate and user of a follower or of the environment, if the typed endpoints are theirs. */
   | 'etcd-access'
   /** That there is no scheduler to ask. */
   | 'no-scheduler'
@@ -67,10 +67,11 @@ export const DIRECTORY_USES: Readonly<Record<string, DirectoryUse>> = {
   'backup now': ['connection'],
   'backup status': ['connection'],
   'backup get': unlessSnapshot,
-  'backup undo': (command) =>
-    command.getOptionValue('endpoints')
-      ? unlessSnapshot(command)
-      : ['connection', ...unlessSnapshot(command)],
+  'backup undo': (command) => [
+    'etcd-access',
+    ...(command.getOptionValue('endpoints') ? [] : (['connection'] as const)),
+    ...unlessSnapshot(command),
+  ],
   'backup copy': ['two-locations'],
   restore: (command) => [command.getOptionValue('intoCluster') ? 'connection' : 'archive'],
   recovery: unlessArchiveIsTyped,
@@ -95,7 +96,7 @@ export function partsForFollower(
   if (path === 'backup now' || path === 'backup status') return ['follower'];
   if (path === 'drill run' && !command.getOptionValue('live')) return ['no-scheduler', 'drill-archive'];
 
-  return command.getOptionValue('endpoints') ? ['etcd-access', ...parts] : parts;
+  return parts;
 }
 
 /** Returns the words after `etcd-mesos`, such as `backup list`. */

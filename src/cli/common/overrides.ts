@@ -1,8 +1,11 @@
 import { existsSync, statSync } from 'node:fs';
+import path from 'node:path';
 import type { Command } from 'commander';
 import { hideCredentials } from '../../base/hide-credentials.ts';
+import { variableOf } from '../../protocol/options/options.ts';
 import { dcosMode } from './dcos-mode.ts';
-import { optionOf, pathOf } from './directory-uses.ts';
+import { pathOf } from './directory-uses.ts';
+import { rowsOf } from './option-rows.ts';
 import { printNote } from './output.ts';
 
 /* What happens if the environment names another cluster than a typed `--config` (rule D4). */
@@ -40,9 +43,9 @@ function isStartedBySystemd(): boolean {
 export function admitOverrides(running: Command, overrides: readonly string[], directory: string): void {
   if (overrides.length === 0) return;
 
-  const path = pathOf(running);
+  const words = pathOf(running);
   const shown = overrides.map(hideCredentials);
-  if (READING.includes(path) || (SERVICES.includes(path) && isStartedBySystemd())) {
+  if (READING.includes(words) || (SERVICES.includes(words) && isStartedBySystemd())) {
     for (const used of shown) printNote(`using ${used}, which overrides --config ${directory}`);
     return;
   }
@@ -69,13 +72,12 @@ export function overridesIn(
   configured: Readonly<Record<string, unknown>>,
 ): readonly string[] {
   return Object.entries(configured).flatMap(([name, value]) => {
-    const option = optionOf(command, name);
-    if (value == null || option?.envVar === undefined || command.getOptionValueSource(name) !== 'env')
-      return [];
+    const row = rowsOf(command).find((one) => one.attributeName() === name);
+    if (value == null || row === undefined || command.getOptionValueSource(name) !== 'env') return [];
 
     const used = String(command.getOptionValue(name));
-    const isSame = [used, process.env[option.envVar]].includes(String(value));
-    return isSame || used === '' ? [] : [`${option.long} ${used} from ${option.envVar}`];
+    const isSame = [used, path.resolve(used)].includes(String(value));
+    return isSame ? [] : [`--${row.spec.name} ${used} from ${variableOf(row.spec.name)}`];
   });
 }
 

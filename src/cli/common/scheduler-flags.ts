@@ -1,16 +1,30 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { baseOf, parseHttpAddress } from '../../base/http-address.ts';
 import type { Message } from '../../base/message.ts';
+import { type OptionKind, pathKind } from '../../protocol/options/option-kinds.ts';
+import { option } from '../../protocol/options/option-spec.ts';
 import type { SchedulerClient, SchedulerClientOptions } from '../../runtime/http/scheduler-client.ts';
 import { addGroup, SHARED_HEADINGS } from '../help/headings.ts';
 import { knownCircumstances, noteCircumstances } from './advised-options.ts';
 import { dcosMode } from './dcos-mode.ts';
+import { RowOption } from './option-rows.ts';
 import { parsePath } from './option-values.ts';
 
 /** The scheduler's default port. */
 export const API_PORT = 23_400;
 const SCHEDULER_VARIABLE = 'ETCD_MESOS_SCHEDULER';
 const TOKEN_FILE_VARIABLE = 'ETCD_MESOS_TOKEN_FILE';
+
+export const addressKind: OptionKind<string> = {
+  name: 'URL',
+  accepts: 'an address, such as http://127.0.0.1:23400',
+  schema: { type: 'string' },
+  parse: (text) => {
+    const url = parseHttpAddress(text, API_PORT);
+    return url && { value: baseOf(url) };
+  },
+  format: (value) => value,
+};
 
 /**
  * Returns the URL of the scheduler on this machine. Inside the scheduler's Marathon task, uses the port that Marathon
@@ -51,7 +65,9 @@ export function addQueryOptions(command: Command): Command {
 /** Adds the options of {@link ConnectionFlags}. Every command that talks to the scheduler has them. */
 export function addConnectionOptions(command: Command): Command {
   return addGroup(command, SHARED_HEADINGS.scheduler, () =>
-    command.addOption(schedulerOption()).addOption(tokenFileOption()),
+    command
+      .addOption(schedulerOption().default(defaultSchedulerUrl(process.env)))
+      .addOption(new RowOption(TOKEN_FILE, TOKEN_FILE.about)),
   );
 }
 
@@ -59,39 +75,40 @@ export function addConnectionOptions(command: Command): Command {
 export function mentionFollower(command: Command): Command {
   if (dcosMode() !== null) return command;
 
-  for (const option of command.options) {
-    if (option.helpGroupHeading === SHARED_HEADINGS.scheduler) option.helpGroup(SHARED_HEADINGS.archiver);
-    if (option.name() === 'scheduler') {
-      option.description = 'Address of its API';
-      option.defaultValueDescription = `${option.defaultValue}, or else a backup follower on this host`;
+  for (const flag of command.options) {
+    if (flag.helpGroupHeading === SHARED_HEADINGS.scheduler) flag.helpGroup(SHARED_HEADINGS.archiver);
+    if (flag.name() === 'scheduler') {
+      flag.description = `Address of its API; or set ${SCHEDULER_VARIABLE}`;
+      flag.defaultValueDescription = `${flag.defaultValue}, or else a backup follower on this host`;
     }
   }
   return command;
 }
 
-function schedulerOption(): Option {
-  const option = new Option('--scheduler <url>', 'Address of the scheduler’s API').default(
-    defaultSchedulerUrl(process.env),
-  );
-  if (dcosMode() !== null) {
-    return option.hideHelp().argParser(() => {
-      throw new InvalidArgumentError(
-        'dcos etcd connects only to the attached cluster. Select a service with --name.',
-      );
-    });
-  }
-  return option.env(SCHEDULER_VARIABLE).argParser((text) => {
-    const url = parseHttpAddress(text, API_PORT);
-    if (url !== null) return baseOf(url);
-    throw new InvalidArgumentError('It must be an address, such as http://127.0.0.1:23400.');
-  });
-}
+const SCHEDULER = option({
+  name: 'scheduler',
+  group: 'usual',
+  kind: addressKind,
+  otherwise: 'the scheduler on this machine',
+  about: `Address of the scheduler’s API; or set ${SCHEDULER_VARIABLE}`,
+});
 
-function tokenFileOption(): Option {
-  return new Option(
-    '--token-file <path>',
-    'File with the API token; default: the token in ETCD_MESOS_API_TOKEN',
-  ).env(TOKEN_FILE_VARIABLE);
+const TOKEN_FILE = option({
+  name: 'token-file',
+  group: 'usual',
+  kind: pathKind,
+  whenAbsent: 'the token in ETCD_MESOS_API_TOKEN',
+  about: `File with the API token; default: ${TOKEN_FILE_VARIABLE}, or the token in ETCD_MESOS_API_TOKEN`,
+});
+
+function schedulerOption(): Option {
+  if (dcosMode() === null) return new RowOption(SCHEDULER, SCHEDULER.about);
+
+  return new Option('--scheduler <url>').hideHelp().argParser(() => {
+    throw new InvalidArgumentError(
+      'dcos etcd connects only to the attached cluster. Select a service with --name.',
+    );
+  });
 }
 
 /** The `--etcd-password-file` option, for commands that write to the running cluster. */
@@ -107,7 +124,7 @@ export async function connect(
   const { createSchedulerClient, followerRoute } = await import('../../runtime/http/scheduler-client.ts');
   noteCircumstances({
     scheduler: unlessFoundAnyway(scheduler),
-    tokenFile: tokenFile || undefined,
+    tokenFile,
     configuration: { kind: 'scheduler-flags' },
   });
   const token = await tokenOf(tokenFile);
@@ -145,6 +162,6 @@ async function tokenOf(
   } catch (tokenError) {
     // The environment may name a file that this user cannot read. Most queries do not need it.
     if (file !== process.env[TOKEN_FILE_VARIABLE] || !(tokenError instanceof Error)) throw tokenError;
-    return { token: tokenIn(process.env), ...(file !== '' && { tokenError }) };
+    return { token: tokenIn(process.env), tokenError };
   }
 }

@@ -8,11 +8,13 @@ import type { Faults } from '../../drills/drill-site.ts';
 import { SAFE_DRILLS } from '../../drills/member-drills.ts';
 import type { DrillReport } from '../../protocol/api/drill-report.ts';
 import { TLS_PATHS } from '../../protocol/api/tls.ts';
+import { PLACE_OPTIONS } from '../../protocol/stores/place-options.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { type ArchiveFlags, addArchiveOptions } from '../backup/archive-flags.ts';
 import { paintFor } from '../common/colours.ts';
 import { confirm } from '../common/confirm.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
+import { withdrawVariables } from '../common/option-rows.ts';
 import { parseClusterSize, parsePath } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
 import { addConnectionOptions, connect, etcdPasswordOption } from '../common/scheduler-flags.ts';
@@ -150,8 +152,15 @@ async function runOnCopy(invocation: Invocation): Promise<void> {
   const { flags, command } = invocation;
   const drills = choose(invocation, DRILLS);
   const api = await findScheduler(invocation);
-  const { size, etcdBinary, workDir: within, archive, ...access } = flags;
-  // ETCD_MESOS_ARCHIVE must not replace the archive that the scheduler names.
+  // ETCD_MESOS_ARCHIVE must not replace the archive that the scheduler names, nor lend it a key or credentials.
+  const isInVariable = api !== null && command.getOptionValueSource('archive') === 'env';
+  if (isInVariable && (await api.view()).archive?.place !== flags.archive)
+    withdrawVariables(
+      command,
+      PLACE_OPTIONS.map(({ key }) => key),
+    );
+
+  const { size, etcdBinary, workDir: within, archive, ...access } = command.opts<RunFlags>();
   const isNamed =
     archive !== undefined && (api === null || command.getOptionValueSource('archive') === 'cli');
   const source = flags.empty === true ? ('empty' as const) : { ...access, ...(isNamed && { archive }) };

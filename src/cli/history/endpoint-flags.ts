@@ -1,12 +1,12 @@
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import { ETCD_ACCESS_OPTIONS, type EtcdAccessOptions } from '../../protocol/options/etcd-access-options.ts';
 import type { OptionSpec } from '../../protocol/options/option-spec.ts';
-import { parserOf } from '../common/option-values.ts';
-import { etcdPasswordOption } from '../common/scheduler-flags.ts';
-import { addGroup, SHARED_HEADINGS } from '../help/headings.ts';
+import { OPTIONS } from '../../protocol/options/options.ts';
+import { RowOption } from '../common/option-rows.ts';
+import { SHARED_HEADINGS } from '../help/headings.ts';
 
 /*
- * The options with which an undo leaves the scheduler out. Many shells have etcdctl's variables for one cluster or
+ * The options with which an undo leaves the scheduler out. Many shells have their variables for one cluster or
  * another, so they count only beside a typed `--endpoints`, and never choose the cluster.
  */
 
@@ -16,38 +16,22 @@ export type EndpointFlags = {
 
 const { endpoints, cacert, cert, key, etcdUser } = ETCD_ACCESS_OPTIONS;
 
+const ROWS: readonly (readonly [OptionSpec<unknown>, string])[] = [
+  [endpoints, 'Write to the etcd at these addresses. With a backup follower, this is required'],
+  ...[cacert, cert, key].map(
+    (spec) => [spec, `${spec.about.replace(/\.$/, '')}; default: ${spec.aliases[0]?.name}`] as const,
+  ),
+  [etcdUser, 'The user of --etcd-password-file at --endpoints; default: root'],
+  [
+    OPTIONS.etcdPasswordFile,
+    'File with the password of --etcd-user. Without --endpoints: that of root, for a cluster with users but no TLS',
+  ],
+];
+
 export function addEndpointOptions(command: Command): Command {
-  addGroup(command, SHARED_HEADINGS.etcd, () => addAccess(command));
+  for (const [spec, about] of ROWS)
+    command.addOption(new RowOption(spec, about).helpGroup(SHARED_HEADINGS.etcd));
   return command.hook('preAction', () => checkTyped(command));
-}
-
-function addAccess(command: Command): void {
-  command.option(
-    '--endpoints <urls>',
-    'Write to the etcd at these addresses. With a backup follower, this is required',
-    // Repeated values do not add up: an earlier one may be another cluster, which would be written to if this one is down.
-    (text) => parserOf(endpoints.kind)(text),
-  );
-  for (const { name, about, kind, aliases } of [cacert, cert, key]) {
-    const text = `${about.replace(/\.$/, '')}; default: ${aliases[0]?.name}`;
-    command.addOption(new Option(`--${name} <file>`, text).argParser(parserOf(kind)));
-  }
-
-  command.option(
-    '--etcd-user <name>',
-    'The user of --etcd-password-file at --endpoints; default: root',
-    (text) => {
-      // Commander's own message would repeat the password.
-      if (etcdUser.kind.isSecret?.(text))
-        command.error('error: --etcd-user takes only a name. Put the password into --etcd-password-file');
-      return parserOf(etcdUser.kind)(text);
-    },
-  );
-  command.addOption(
-    etcdPasswordOption(
-      'File with the password of --etcd-user. Without --endpoints: that of root, for a cluster with users but no TLS',
-    ),
-  );
 }
 
 function checkTyped(command: Command): void {

@@ -196,9 +196,6 @@ function addSnapshot(command: Command): Command {
     .conflicts(['epoch', 'until', 'beforeDeletion'])
     .helpGroup(SHARED_HEADINGS.archive);
 
-  command.on('option:snapshot', () => {
-    command.options.find(({ long }) => long === '--archive')?.makeOptionMandatory(false);
-  });
   return command.addOption(snapshot).hook('preAction', () => {
     if (['snapshot', 'archive'].every((name) => command.getOptionValueSource(name) === 'cli'))
       command.error('error: specify only one of --archive and --snapshot');

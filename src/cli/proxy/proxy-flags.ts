@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
-import { type Command, InvalidArgumentError, Option } from 'commander';
-import { baseOf, hostPort, isLoopback, parseHttpAddress } from '../../base/http-address.ts';
+import { Option } from 'commander';
+import { hostPort, isLoopback, parseHttpAddress } from '../../base/http-address.ts';
 import { defaultStatusPort } from '../../protocol/api/proxy-status.ts';
 import { type Endpoint, urlOf } from '../../protocol/launch.ts';
 import { MOVE_KEYS } from '../../protocol/options/move-options.ts';
@@ -8,17 +8,21 @@ import { OPTION_HEADINGS } from '../../protocol/options/option-headings.ts';
 import {
   credentialKind,
   hostKind,
+  integerKind,
   mastersKind,
+  type OptionKind,
+  pathKind,
   splitList,
   textKind,
 } from '../../protocol/options/option-kinds.ts';
-import { OPTIONS, optionSpec, variableOf } from '../../protocol/options/options.ts';
+import { type OptionSpec, option } from '../../protocol/options/option-spec.ts';
+import { OPTIONS, optionSpec } from '../../protocol/options/options.ts';
 import type { MoveOptions } from '../../runtime/http/old-etcd.ts';
 import type { LogLevel } from '../../runtime/log/logger.ts';
 import { type ListenAddress, SOCKET_PATH_BYTES_MAX } from '../../runtime/proxy/client-listeners.ts';
 import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
-import { integerParser, parsePath, parserOf } from '../common/option-values.ts';
-import { API_PORT } from '../common/scheduler-flags.ts';
+import { RowOption } from '../common/option-rows.ts';
+import { addressKind } from '../common/scheduler-flags.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -35,17 +39,20 @@ export interface ProxyFlags extends Partial<MoveOptions> {
   readonly dataDir?: string;
   readonly oneEpoch?: string;
   readonly zone?: string;
-  readonly maxConnections: number;
+  readonly maxConnections?: number;
   readonly allowOrigins?: readonly string[];
   readonly principal?: string;
   readonly secretFile?: string;
   readonly serviceAccountFile?: string;
   readonly masterCaFile?: string;
-  readonly logLevel: LogLevel;
+  readonly logLevel?: LogLevel;
+  /** About the options themselves. */
+  readonly warnings?: readonly string[];
 }
 
 const DEFAULT_NAME = 'etcd';
 const DEFAULT_MASTER = 'http://127.0.0.1:5050';
+const DEFAULT_CONNECTIONS = 20_000;
 const LIST_MAX = 16;
 
 /** Flags that no longer have any effect. They come from the 2015 `etcd-mesos-proxy` and its logging library. */
@@ -60,131 +67,135 @@ const RETIRED = [
   'alsologtostderr [flag]',
 ];
 
-export const parseGroup: (text: string) => string = parserOf(
-  textKind(/^\w[\w.-]{0,63}$/, 'the name or the number of a group'),
+export const groupKind: OptionKind<string> = textKind(
+  /^\w[\w.-]{0,63}$/,
+  'the name or the number of a group',
 );
 
-function option<T>(flags: string, about: string, parse: (text: string, earlier?: T) => T): Option {
-  return new Option(flags, about).argParser(parse);
-}
+const listenKind = listKind(
+  'URLs',
+  'URLs with a port from 0 to 65535 and no path, such as http://127.0.0.1:2379, or of socket files in at most ' +
+    `${SOCKET_PATH_BYTES_MAX} bytes, such as unix:///run/etcd.sock, or unix://etcd.sock in the working directory`,
+  (text) => (/^unix:/i.test(text) ? parseSocketUrl(text) : parseListenUrl(text)),
+);
+const schedulersKind = listKind('URLs', 'addresses, such as http://10.0.0.1:23400', parseScheduler);
+const dnsServersKind = listKind(
+  'addresses',
+  'IP addresses, such as 10.0.0.2 or 10.0.0.2:8053',
+  parseDnsServer,
+);
+const originsKind = listKind(
+  'origins',
+  'origins without a path, such as https://admin.example:8443, or *',
+  parseOrigin,
+);
+const domainKind = kindOf(
+  'domain',
+  'a domain, such as etcd.mesos, without _etcd-client._tcp in front',
+  parseDomain,
+);
+const statusKind = kindOf('URL', 'one http:// URL with a port, such as http://127.0.0.1:2381', (text) =>
+  /^\s*https:|,/i.test(text) ? null : parseListenUrl(text.trim()),
+);
 
-function group(heading: string, options: readonly Option[]): readonly Option[] {
-  return options.map((one) => one.helpGroup(heading));
-}
+type Row = readonly [name: string, kind: OptionKind<unknown>, about: string, whenAbsent?: string];
 
-export function proxyOptions(environment: Environment): readonly Option[] {
-  const options = createOptions().map((one) => {
-    const variable = variableOf(one.name());
-    // Ignore an empty variable, because deployment templates leave the variables of unset options empty.
-    return (environment[variable] ?? '') === '' ? one : one.env(variable);
-  });
-  return [...options, ...RETIRED.map((flags) => new Option(`--${flags}`).hideHelp())];
-}
-
-function createOptions(): readonly Option[] {
-  return [
-    option(
-      '--framework-name <name>',
-      `Mesos framework name of the cluster (default: ${DEFAULT_NAME})`,
-      parserOf(OPTIONS.frameworkName.kind),
-    ),
-    option(
-      '--master <urls>',
-      `Mesos masters, or their zk:// address (default: ${DEFAULT_MASTER}, unless --scheduler or --discovery-srv is set)`,
-      parserOf(mastersKind),
-    ),
-    option(
-      '--listen-client-urls <urls>',
-      'Where etcd clients connect, such as unix:///run/etcd.sock (default: the former address; for a new proxy http://127.0.0.1:2379, or with a certificate <framework-name>.sock in --data-dir)',
-      listOf((text) => (/^unix:/i.test(text) ? parseSocketUrl(text) : parseListenUrl(text))),
-    ),
-    option(
-      '--proxy-token-file <path>',
+/** The proxy's rows, by their headings in `--help`. */
+const ROWS: Readonly<Record<string, readonly Row[]>> = {
+  [OPTION_HEADINGS.usual]: [
+    ['framework-name', OPTIONS.frameworkName.kind, 'Mesos framework name of the cluster', DEFAULT_NAME],
+    [
+      'master',
+      mastersKind,
+      'Mesos masters, or their zk:// address',
+      `${DEFAULT_MASTER}, unless --scheduler or --discovery-srv is set`,
+    ],
+    [
+      'listen-client-urls',
+      listenKind,
+      'Where etcd clients connect, such as unix:///run/etcd.sock',
+      'the former address; for a new proxy http://127.0.0.1:2379, or with a certificate <framework-name>.sock in --data-dir',
+    ],
+    [
+      'proxy-token-file',
+      pathKind,
       'File with an API token of the role proxy. The proxy then holds the certificate for a cluster with TLS',
-      parsePath,
-    ),
-    option(
-      '--data-dir <path>',
-      'Directory that stores the last known member list and the certificate (default: ~/.local/state/etcd-mesos)',
-      parsePath,
-    ),
-    ...group('Other ways to find the members:', [
-      option('--scheduler <urls>', 'Addresses of the schedulers’ API', growingListOf(parseScheduler)),
-      option(
-        '--discovery-srv <domain>',
-        'Domain of the SRV records (default with --master: <framework-name>.mesos)',
-        parseDomain,
-      ),
-      option(
-        '--dns-servers <addresses>',
-        'DNS servers for the SRV records (default: those of the system)',
-        growingListOf(parseDnsServer),
-      ),
-    ]),
-    ...group('Clients:', clientOptions()),
-    ...group('Metrics and the log:', [
-      option(
-        '--listen-metrics-urls <url>',
-        'One address for /livez, /readyz, /metrics and the status (default: 127.0.0.1, the first client port plus 2)',
-        parseStatusUrl,
-      ),
-      option(
-        '--log-level <level>',
-        'debug, info, warn, error or silent',
-        parserOf(OPTIONS.logLevel.kind),
-      ).default('info'),
-    ]),
-    ...group(OPTION_HEADINGS.mesos, [
-      option(
-        '--principal <name>',
-        'The proxy’s own Mesos principal, if reading from the master needs one',
-        parserOf(OPTIONS.principal.kind),
-      ),
-      option('--secret-file <path>', 'File with the secret of that principal', parsePath),
-      option(
-        '--service-account-file <path>',
-        'File with the proxy’s own DC/OS service account',
-        parserOf(credentialKind),
-      ),
-      option('--master-ca-file <path>', 'CA certificates for HTTPS connections to the masters', parsePath),
-    ]),
-    ...group(
-      OPTION_HEADINGS.move,
-      MOVE_KEYS.map(optionSpec).map(({ name, kind, about }) =>
-        option(`--${name} <${kind.name.toLowerCase()}>`, about, parserOf(kind)),
-      ),
-    ),
-  ];
-}
-
-function clientOptions(): readonly Option[] {
-  return [
-    option(
-      '--socket-group <group>',
-      'Group that may use the Unix sockets (default: only the proxy’s user and root may)',
-      parseGroup,
-    ),
-    option(
-      '--zone <name>',
-      'Prefer members in this zone (default: the zone of a member on this host)',
-      parserOf(textKind(/^.{1,256}$/, 'up to 256 characters')),
-    ),
-    option(
-      '--max-connections <count>',
+    ],
+    [
+      'data-dir',
+      pathKind,
+      'Directory that stores the last known member list and the certificate',
+      '~/.local/state/etcd-mesos',
+    ],
+  ],
+  'Other ways to find the members:': [
+    ['scheduler', schedulersKind, 'Addresses of the schedulers’ API'],
+    ['discovery-srv', domainKind, 'Domain of the SRV records', '<framework-name>.mesos, with --master'],
+    ['dns-servers', dnsServersKind, 'DNS servers for the SRV records', 'those of the system'],
+  ],
+  'Clients:': [
+    ['socket-group', groupKind, 'Group that may use the Unix sockets', 'only the proxy’s user and root may'],
+    [
+      'zone',
+      textKind(/^.{1,256}$/, 'up to 256 characters'),
+      'Prefer members in this zone',
+      'the zone of a member on this host',
+    ],
+    [
+      'max-connections',
+      integerKind(1, 1_000_000),
       'Maximum number of client connections',
-      integerParser(1, 1_000_000),
-    ).default(20_000),
-    option(
-      '--allow-origins <origins>',
-      'Web pages that may use etcd, such as https://admin.example, or * for all (default: none)',
-      listOf(parseOrigin),
-    ),
-    option(
-      '--one-epoch <path>',
-      'Serve only the epoch in this file, which the proxy creates, and exit with 15 after a recovery or a restore (default: follow every epoch)',
-      parsePath,
-    ),
-  ];
+      `${DEFAULT_CONNECTIONS}`,
+    ],
+    [
+      'allow-origins',
+      originsKind,
+      'Web pages that may use etcd, such as https://admin.example, or * for all',
+      'none',
+    ],
+    [
+      'one-epoch',
+      pathKind,
+      'Serve only the epoch in this file, which the proxy creates, and exit with 15 after a recovery or a restore',
+      'follow every epoch',
+    ],
+  ],
+  'Metrics and the log:': [
+    [
+      'listen-metrics-urls',
+      statusKind,
+      'One address for /livez, /readyz, /metrics and the status',
+      '127.0.0.1, the first client port plus 2',
+    ],
+    ['log-level', OPTIONS.logLevel.kind, 'debug, info, warn, error or silent', 'info'],
+  ],
+  [OPTION_HEADINGS.mesos]: [
+    [
+      'principal',
+      OPTIONS.principal.kind,
+      'The proxy’s own Mesos principal, if reading from the master needs one',
+    ],
+    ['secret-file', pathKind, 'File with the secret of that principal'],
+    ['service-account-file', credentialKind, 'File with the proxy’s own DC/OS service account'],
+    ['master-ca-file', pathKind, 'CA certificates for HTTPS connections to the masters'],
+  ],
+  [OPTION_HEADINGS.move]: MOVE_KEYS.map(optionSpec).map(({ name, kind, about }) => [name, kind, about]),
+};
+
+export function proxyOptions(): readonly Option[] {
+  const options = Object.entries(ROWS).flatMap(([heading, rows]) =>
+    rows.map(([name, kind, about, whenAbsent]) => {
+      const spec: OptionSpec<unknown> = option({
+        name,
+        group: 'usual',
+        kind,
+        about,
+        whenAbsent: whenAbsent ?? 'none',
+      });
+      return new RowOption(spec, whenAbsent ? `${about} (default: ${whenAbsent})` : about).helpGroup(heading);
+    }),
+  );
+  return [...options, ...RETIRED.map((flags) => new Option(`--${flags}`).hideHelp())];
 }
 
 /** Returns why the flags cannot be combined, or `null`. */
@@ -212,20 +223,6 @@ function secretConflictIn({ principal, secretFile, serviceAccountFile }: ProxyFl
   return principal === undefined ? '--secret-file needs --principal' : null;
 }
 
-export type LastLists = Partial<Pick<ProxyRoleOptions, 'masterUrls' | 'schedulers'>>;
-
-/** Returns an object that has the last `--master` and `--scheduler` alone, once the command line has been parsed. */
-export function watchLastLists(command: Command): LastLists {
-  const last: { masterUrls?: readonly string[]; schedulers?: readonly string[] } = {};
-  command.on('option:master', (text: string) => {
-    last.masterUrls = parserOf(mastersKind)(text);
-  });
-  command.on('option:scheduler', (text: string) => {
-    last.schedulers = listOf(parseScheduler)(text);
-  });
-  return last;
-}
-
 export function roleOptionsOf(flags: ProxyFlags, environment: Environment): ProxyRoleOptions {
   const hasOtherSource = flags.scheduler !== undefined || flags.discoverySrv !== undefined;
   const masterUrls = flags.master ?? (hasOtherSource ? [] : [DEFAULT_MASTER]);
@@ -242,7 +239,7 @@ export function roleOptionsOf(flags: ProxyFlags, environment: Environment): Prox
     dataDir: flags.dataDir ?? null,
     epochFile: flags.oneEpoch,
     zone: flags.zone ?? null,
-    connectionsMax: flags.maxConnections,
+    connectionsMax: flags.maxConnections ?? DEFAULT_CONNECTIONS,
     allowedOrigins: flags.allowOrigins ?? [],
     principal: flags.principal ?? null,
     secretFile: flags.secretFile ?? null,
@@ -252,7 +249,7 @@ export function roleOptionsOf(flags: ProxyFlags, environment: Environment): Prox
     moveFromCaFile: flags.moveFromCaFile ?? null,
     moveFromCertificateFile: flags.moveFromCertificateFile ?? null,
     moveFromKeyFile: flags.moveFromKeyFile ?? null,
-    logLevel: flags.logLevel,
+    logLevel: flags.logLevel ?? 'info',
     sandbox: environment['MESOS_SANDBOX'],
   };
 }
@@ -263,87 +260,76 @@ export function statusUrlOf({ listenMetricsUrls, listenClientUrls = [] }: ProxyF
 
 /** Rewrites Go-style flags such as `-master` to `--master`. */
 export function withTwoDashes(words: readonly string[]): readonly string[] {
-  const names = proxyOptions({}).map((option) => option.name());
+  const names = proxyOptions().map((one) => one.name());
   return words.map((word) => (names.includes(/^-([^=]+)/.exec(word)?.[1] ?? '') ? `-${word}` : word));
 }
 
-/** Parses a comma-separated list, and drops repeated entries. */
-function listOf<T>(parse: (text: string) => T): (text: string) => readonly T[] {
-  return (text) => {
-    const parts = splitList(text);
-    if (parts.length > LIST_MAX)
-      throw new InvalidArgumentError(`It must not have more than ${LIST_MAX} entries.`);
-
-    const values = parts.map((part) => parse(part));
-    return [...new Map(values.map((value) => [JSON.stringify(value), value])).values()];
+/** @param parse returns `null` for an invalid text */
+function kindOf<T>(name: string, accepts: string, parse: (text: string) => T | null): OptionKind<T> {
+  return {
+    name,
+    accepts,
+    schema: { type: 'string' },
+    parse: (text) => {
+      const value = parse(text);
+      return value === null ? null : { value };
+    },
+    format: (value) => JSON.stringify(value),
   };
 }
 
-/** Adds to the list of an earlier flag. That is only for what the proxy connects to, as it must not open more than meant. */
-function growingListOf(
-  parse: (text: string) => string,
-): (text: string, earlier?: readonly string[]) => readonly string[] {
-  return (text, earlier = []) => [...new Set([...earlier, ...listOf(parse)(text)])];
+/** A comma-separated list, whose repeated entries are dropped. */
+function listKind<T>(
+  name: string,
+  entries: string,
+  parse: (text: string) => T | null,
+): OptionKind<readonly T[]> {
+  const kind = kindOf(name, `a comma-separated list of up to ${LIST_MAX} ${entries}`, (text) => {
+    const parts = splitList(text);
+    const values = parts.map(parse).filter((value) => value !== null);
+    if (parts.length > LIST_MAX || values.length < parts.length) return null;
+
+    return [...new Map(values.map((value) => [JSON.stringify(value), value])).values()];
+  });
+  return { ...kind, isList: true };
 }
 
-function parseScheduler(text: string): string {
-  const url = parseHttpAddress(text, API_PORT);
-  if (url !== null) return baseOf(url);
-  throw new InvalidArgumentError(
-    'It must be a comma-separated list of addresses, such as http://10.0.0.1:23400.',
-  );
+function parseScheduler(text: string): string | null {
+  const parsed = addressKind.parse(text);
+  return parsed !== null && 'value' in parsed ? parsed.value : null;
 }
 
 /** Returns the origin as a browser would send it. */
-function parseOrigin(text: string): string {
+function parseOrigin(text: string): string | null {
   if (text === '*') return text;
   const url = /^https?:\/\/[^*]{1,300}$/i.test(text) ? parseHttpAddress(text, 0) : null;
-  if (url?.pathname === '/') return url.origin;
-  throw new InvalidArgumentError(
-    'It must be * or a comma-separated list of origins without a path, such as https://admin.example:8443.',
-  );
+  return url?.pathname === '/' ? url.origin : null;
 }
 
-function parseDomain(text: string): string {
+function parseDomain(text: string): string | null {
   const domain = text.trim().replace(/\.$/, '');
-  if (domain.length <= 220 && /^[\w-]{1,63}(\.[\w-]{1,63})*$/.test(domain) && !domain.startsWith('_etcd-'))
-    return domain;
-  throw new InvalidArgumentError(
-    'It must be a domain, such as etcd.mesos, without _etcd-client._tcp in front.',
-  );
+  const isDomain = domain.length <= 220 && /^[\w-]{1,63}(\.[\w-]{1,63})*$/.test(domain);
+  return isDomain && !domain.startsWith('_etcd-') ? domain : null;
 }
 
-function parseDnsServer(text: string): string {
+function parseDnsServer(text: string): string | null {
   if (isIP(text) !== 0) return text;
   const address = parseHostPort(text);
-  if (address !== null && isIP(address.host) !== 0 && address.port > 0)
-    return hostPort(address.host, address.port);
-  throw new InvalidArgumentError(
-    'It must be a comma-separated list of IP addresses, such as 10.0.0.2 or 10.0.0.2:8053.',
-  );
+  return address !== null && isIP(address.host) !== 0 && address.port > 0
+    ? hostPort(address.host, address.port)
+    : null;
 }
 
-function parseListenUrl(text: string): Endpoint {
+function parseListenUrl(text: string): Endpoint | null {
   const [, scheme = 'http', rest = ''] = /^(?:(https?):\/\/)?(.*?)\/?$/is.exec(text) ?? [];
   const address = parseHostPort(rest);
-  if (address !== null) return { scheme: scheme.toLowerCase() === 'https' ? 'https' : 'http', ...address };
-  throw new InvalidArgumentError(
-    'It must be a URL with a port from 0 to 65535 and no path, such as http://127.0.0.1:2379.',
-  );
+  return address && { scheme: scheme.toLowerCase() === 'https' ? 'https' : 'http', ...address };
 }
 
 /** Reads the path as etcd's clients do: `unix:///run/etcd.sock` is absolute, and `unix://etcd.sock` is relative. */
-function parseSocketUrl(text: string): ListenAddress {
+function parseSocketUrl(text: string): ListenAddress | null {
   const path = text.replace(/^unix:(\/\/)?/i, '');
-  if (/[^/]$/.test(path) && Buffer.byteLength(path) <= SOCKET_PATH_BYTES_MAX) return { path };
-  throw new InvalidArgumentError(
-    `It must name a socket file in at most ${SOCKET_PATH_BYTES_MAX} bytes, such as unix:///run/etcd.sock, or unix://etcd.sock in the working directory.`,
-  );
-}
-
-function parseStatusUrl(text: string): Endpoint {
-  if (!/^\s*https:|,/i.test(text)) return parseListenUrl(text.trim());
-  throw new InvalidArgumentError('It must be one http:// URL, such as http://127.0.0.1:2381.');
+  return /[^/]$/.test(path) && Buffer.byteLength(path) <= SOCKET_PATH_BYTES_MAX ? { path } : null;
 }
 
 function parseHostPort(text: string): { readonly host: string; readonly port: number } | null {

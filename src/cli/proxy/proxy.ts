@@ -1,15 +1,7 @@
 import type { Command } from 'commander';
 import { keepNewSpaceSmall } from '../../runtime/machine/new-space.ts';
-import {
-  conflictIn,
-  type ProxyFlags,
-  proxyOptions,
-  roleOptionsOf,
-  watchLastLists,
-  withTwoDashes,
-} from './proxy-flags.ts';
+import { conflictIn, type ProxyFlags, proxyOptions, roleOptionsOf, withTwoDashes } from './proxy-flags.ts';
 import { registerStatus } from './proxy-status.ts';
-import { findMisspeltVariables } from './proxy-variables.ts';
 
 const HELP = `
 Every option can also be set in the environment, such as
@@ -25,8 +17,7 @@ Clients then connect to a Unix socket, such as unix://DATA_DIR/etcd.sock.`;
 export const normalize = withTwoDashes;
 
 export function register(command: Command): void {
-  for (const option of proxyOptions(process.env)) command.addOption(option);
-  const lastLists = watchLastLists(command);
+  for (const option of proxyOptions()) command.addOption(option);
   registerStatus(command.command('status'));
   command.addHelpText('after', HELP).action(async (flags: ProxyFlags) => {
     const conflict = conflictIn(flags);
@@ -34,15 +25,8 @@ export function register(command: Command): void {
     const stop = new AbortController();
     for (const name of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(name, () => stop.abort());
     const { runProxy } = await import('../../runtime/proxy/proxy-role.ts');
-    const { findMistakenDataDir, keepLastLists } = await import('./earlier-options.ts');
     keepNewSpaceSmall();
 
-    const { options, warnings } = keepLastLists(roleOptionsOf(flags, process.env), lastLists);
-    const mistakes = [
-      ...findMisspeltVariables(command.options, process.env),
-      ...findMistakenDataDir(options.dataDir, command.opts<{ config?: string }>().config),
-      ...warnings,
-    ];
-    await runProxy(options, stop.signal, mistakes);
+    await runProxy(roleOptionsOf(flags, process.env), stop.signal, flags.warnings);
   });
 }

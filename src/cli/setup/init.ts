@@ -36,7 +36,7 @@ import { configOption } from '../common/directory-defaults.ts';
 import { integerParser, parsePath, parserOf } from '../common/option-values.ts';
 import { printLine } from '../common/output.ts';
 import { showOptions } from '../help/table-options.ts';
-import { parseGroup } from '../proxy/proxy-flags.ts';
+import { groupKind } from '../proxy/proxy-flags.ts';
 
 interface Flags extends Facts, ProxyAccess, Partial<Omit<AdoptionRequest, 'runWith'>> {
   readonly config?: string;
@@ -58,6 +58,8 @@ Files that options name are copied.
 Example:
   etcd-mesos init --config ~/etcd --master 10.0.0.1:5050 --archive /mnt/archive
   etcd-mesos start --config ~/etcd`;
+
+const parseGroup = parserOf(groupKind);
 
 export function register(command: Command): void {
   showOptions(command, [

@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { type Command, Option } from 'commander';
 import { command as advisedCommand, sentences } from '../../base/message.ts';
-import { anchoredProxyValues, proxyFolderOf } from '../../install/setup/command-defaults.ts';
+import { proxyFolderOf } from '../../install/setup/command-defaults.ts';
 import type { Settings } from '../../install/start/platform.ts';
 import type { StartRequest } from '../../install/start/start-cluster.ts';
 import { PROXY_FILE } from '../../protocol/options/directory-options.ts';
@@ -14,7 +14,7 @@ import { noteCircumstances } from '../common/advised-options.ts';
 import { confirm } from '../common/confirm.ts';
 import { configOption } from '../common/directory-defaults.ts';
 import { parserOf } from '../common/option-values.ts';
-import { parseProxyValues } from '../common/proxy-values.ts';
+import { readRows } from '../common/read-rows.ts';
 import { forReader, readConfiguration } from '../common/reader.ts';
 import { conflictIn, type ProxyFlags, proxyOptions, roleOptionsOf } from '../proxy/proxy-flags.ts';
 
@@ -96,12 +96,10 @@ export function register(command: Command): void {
 
 function parseProxy(command: Command, folder: string, values: Settings): ProxyRoleOptions {
   const file = path.join(folder, PROXY_FILE);
-  const options = proxyOptions({});
-  const proxy = command.createCommand();
-  for (const option of options) proxy.addOption(option);
-  const anchored = anchoredProxyValues(folder, values);
-  const parsed = parseProxyValues(command, { options, values: anchored, source: file, isUsed: () => true });
-  for (const [name, value] of Object.entries(parsed)) proxy.setOptionValue(name, value);
+  const proxy = command.createCommand().command('proxy');
+  for (const option of proxyOptions()) proxy.addOption(option);
+  readRows(proxy, {}, { name: file, content: values });
+
   const flags = proxy.opts<ProxyFlags>();
   const conflict = conflictIn(flags);
   if (conflict !== null) command.error(`error: the proxy would refuse ${file}: ${conflict}`);

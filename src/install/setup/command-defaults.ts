@@ -14,9 +14,9 @@ import {
   type Values,
   valuesOf,
 } from '../../protocol/options/directory-options.ts';
-import { endpointUrls } from '../../protocol/options/etcd-access-options.ts';
+import { type EtcdAccessOptions, endpointUrls } from '../../protocol/options/etcd-access-options.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
-import { objectToPath } from '../../protocol/options/mistaken-paths.ts';
+import type { OptionFile } from '../../protocol/options/option-file.ts';
 import type { OptionInputs } from '../../protocol/options/option-reader.ts';
 import { givenOptions } from '../../protocol/options/option-sources.ts';
 import {
@@ -26,13 +26,7 @@ import {
   optionSpec,
   type SchedulerOptions,
 } from '../../protocol/options/options.ts';
-import {
-  PLACE_OPTIONS,
-  type PlacePrefix,
-  type PlaceValues,
-  placeValuesOf,
-  prefixed,
-} from '../../protocol/stores/place-options.ts';
+import { PLACE_OPTIONS, type PlacePrefix, type PlaceValues } from '../../protocol/stores/place-options.ts';
 import { isPath, schemeOf } from '../../protocol/stores/store-kinds.ts';
 import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
 import { type LocationOptions, placeOf, policyOf } from '../../runtime/archive/scheduler-places.ts';
@@ -69,15 +63,17 @@ export async function followerDefaults(directory: string): Promise<Values> {
   return { scheduler: localUrlOf({ listen, port, tls: 'off' }), tokenFile: apiTokenFile };
 }
 
-/** Only the follower's own endpoints get its certificate and its password. */
-export async function etcdAccessDefaults(directory: string, endpoints: readonly string[]): Promise<Values> {
-  const options = await readStoredFollowOptions(directory);
-  const { cacert, cert, key, etcdUser, etcdPasswordFile } = options;
+/** Only a follower's own endpoints get its certificate and its password. */
+export function etcdAccessOf(
+  options: Partial<Omit<EtcdAccessOptions, 'endpoints'>> & { readonly endpoints: readonly string[] | null },
+  endpoints: readonly string[],
+): Values {
+  const { cacert = null, cert = null, key, etcdUser, etcdPasswordFile } = options;
   // Nothing shows that these endpoints are its own, and a certificate, unlike a password, gives no secret away.
   if (options.endpoints === null) return { cacert, cert, key };
 
-  const own = endpointUrls({ ...options, endpoints: options.endpoints });
-  if (!endpointUrls({ ...options, endpoints }).every((url) => own.includes(url))) return {};
+  const own = endpointUrls({ cacert, cert, endpoints: options.endpoints });
+  if (!endpointUrls({ cacert, cert, endpoints }).every((url) => own.includes(url))) return {};
   return { cacert, cert, key, etcdUser, etcdPasswordFile };
 }
 
@@ -89,42 +85,25 @@ export async function readLocations(
     : (await readSetup(directory, [], { needsMaster: false })).options;
 }
 
+/** A follower needs an archive, so one whose file names none is told of it as this command was. */
+export async function readLocationsFor(directory: string, archive?: string): Promise<LocationOptions> {
+  const options = await readLocations(directory);
+  return isFollowerDirectory(directory)
+    ? { ...options, archive: options.archive ?? archive ?? null }
+    : options;
+}
+
 /** Returns the directory's archive, and the key and credentials for the location that the command will open. */
 export async function archiveDefaults(directory: string, given: Partial<ArchiveLocation>): Promise<Values> {
-  const options = await readLocations(directory);
+  const options = await readLocationsFor(directory, given.archive);
   const archive = given.archive ?? options.archive;
-  if (archive === null) return {};
-
-  // A follower needs an archive, so one whose file names none is told of it as this command was.
-  const own = isFollowerDirectory(directory) ? (options.archive ?? archive) : options.archive;
-  return {
-    ...(await accessTo({ ...given, archive }, { ...options, archive: own })),
-    archive: options.archive,
-  };
-}
-
-export async function isOwnLocation(directory: string, location: ArchiveLocation): Promise<boolean> {
-  const places = await ownPlacesAt(location, await readLocations(directory));
-  return places.length > 0;
-}
-
-/** Returns the flags of `backup copy`, by their names in code. */
-export async function copyDefaults(
-  directory: string,
-  { from, to }: { readonly from: string; readonly to: string },
-  given: PlaceValues & { readonly decrypt?: true },
-): Promise<Values> {
-  const options = await readLocations(directory);
-  const target = await accessTo({ ...placeValuesOf(given, 'to'), archive: to }, options);
-  return {
-    ...(await accessTo({ ...given, archive: from }, options)),
-    ...Object.fromEntries(PLACE_OPTIONS.map(({ key }) => [prefixed('to', key), target[key]])),
-    ...(given.decrypt && { toKeyFile: undefined }),
-  };
+  return archive === null
+    ? {}
+    : { ...(await accessTo({ ...given, archive }, options)), archive: options.archive };
 }
 
 /** Only the cluster's own locations get its keys and credentials. */
-async function accessTo(location: ArchiveLocation, options: LocationOptions): Promise<PlaceValues> {
+export async function accessTo(location: ArchiveLocation, options: LocationOptions): Promise<PlaceValues> {
   const [own] = await ownPlacesAt(location, options);
   return own === undefined ? {} : placeOf(location.archive, options, own);
 }
@@ -267,10 +246,9 @@ export async function schedulerUrlOf(options: SchedulerOptions, clock: Clock): P
 export const proxyFolderOf = (directory: string): string =>
   path.resolve(directory, existsSync(path.join(directory, PROXY_FILE)) ? '' : PROXY_FOLDER);
 
-/** Returns the flags of the proxy, as they are typed. */
-export async function proxyDefaults(directory: string): Promise<Readonly<Record<string, string>>> {
-  const folder = proxyFolderOf(directory);
-  return anchoredProxyValues(folder, await readSettings(path.join(folder, PROXY_FILE)));
+export async function readProxyFile(directory: string): Promise<OptionFile> {
+  const name = path.join(proxyFolderOf(directory), PROXY_FILE);
+  return { name, content: await readSettings(name) };
 }
 
 /** Reads an options file. A value that is `null` or empty is not set. */
@@ -283,18 +261,4 @@ export async function readSettings(file: string): Promise<Readonly<Record<string
       `${nested} in ${file} must be text, a number or a list of these`,
     );
   return Object.fromEntries(values.map(([name, value]) => [name, String(value)]));
-}
-
-export function anchoredProxyValues(
-  folder: string,
-  values: Readonly<Record<string, string>>,
-): Readonly<Record<string, string>> {
-  return Object.fromEntries(
-    Object.entries(values).map(([name, value]) => {
-      const anchored = path.resolve(folder, value);
-      // A text that the option refuses must not become a valid path.
-      const isRefused = objectToPath(value) !== null && !existsSync(anchored);
-      return [name, /-(file|dir)$/.test(name) && !isRefused ? anchored : value];
-    }),
-  );
 }

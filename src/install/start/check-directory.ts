@@ -7,6 +7,7 @@ import { OPTIONS, type OptionKey } from '../../protocol/options/options.ts';
 import { assertApart } from '../../runtime/archive/scheduler-archive.ts';
 import { readSecret } from '../../runtime/machine/secret-file.ts';
 import { readTextFile } from '../../runtime/machine/text-file.ts';
+import { admitDoubts } from '../../runtime/option-doubts.ts';
 import { checkGivenCa } from '../check/check-authority.ts';
 import { checkFiles } from '../check/check-files.ts';
 import { proxyFolderOf, readSettings } from '../setup/command-defaults.ts';
@@ -25,6 +26,7 @@ export async function checkDirectory(
   name: PlatformName,
   waiter: Waiter,
 ): Promise<void> {
+  admitDoubts(setup.doubts ?? []);
   assertHoldsNoData(setup.directory, setup.given);
   assertComplete(setup, Object.keys(newFiles));
   assertApart(setup.options);

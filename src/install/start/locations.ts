@@ -1,6 +1,5 @@
 import { ARCHIVE_KEY } from '../../backup/format/object-keys.ts';
 import { lineOf } from '../../base/shell-quote.ts';
-import { objectToPath } from '../../protocol/options/mistaken-paths.ts';
 import { missingMountOf } from '../../runtime/machine/mounts.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
 import type { Waiter } from './waiting.ts';
@@ -70,11 +69,6 @@ export function planFolder({ path, content, uid, missingMount }: Folder, claim: 
   });
   if (missingMount !== null)
     return miss(`/etc/fstab names ${missingMount}, which is not mounted. Mount it, and repeat your command.`);
-
-  // An earlier release was installed with such a path, and may never have been able to create it.
-  const [mistake] = path.split('/').flatMap((name) => objectToPath(name) ?? []);
-  if (claim.expectsData && content === 'absent' && mistake !== undefined)
-    return miss(`it does not exist, and was hardly meant as a path. ${mistake.hint}`);
 
   if (claim.expectsData && (content === 'absent' || content === 'empty'))
     return miss(

@@ -1,6 +1,10 @@
+import { OPTIONS_FILE } from '../../protocol/options/directory-options.ts';
 import { findOption } from '../../protocol/options/option-names.ts';
+import { readOptionTable } from '../../protocol/options/option-reader.ts';
 import { givenOptions, OptionsError } from '../../protocol/options/option-sources.ts';
+import { SCHEDULER_TABLE } from '../../protocol/options/option-table.ts';
 import { optionSpec, variableOf } from '../../protocol/options/options.ts';
+import { admitDoubts } from '../../runtime/option-doubts.ts';
 import { oneStartFileOf, type Unit, unitOf } from '../setup/systemd.ts';
 import type { Settings } from './platform.ts';
 import type { Account } from './systemd-account.ts';
@@ -93,7 +97,7 @@ function judgeEnvironment(
   );
   let overriding = Object.keys(values).map((option) => ({ option, name: variableOf(option) }));
   try {
-    if (role === 'scheduler') overriding = schedulerVariables(variables);
+    if (role === 'scheduler') overriding = schedulerVariables(variables, values);
   } catch (error) {
     if (!(error instanceof OptionsError)) throw error;
     problems.push(...error.problems.map(({ message }) => `its environment is invalid: ${message}`));
@@ -110,8 +114,16 @@ function judgeEnvironment(
 }
 
 /** A scheduler also reads the names of older packages. Throws an {@link OptionsError} if it would refuse a variable. */
-function schedulerVariables(environment: Settings): { readonly option: string; readonly name: string }[] {
+function schedulerVariables(
+  environment: Settings,
+  values: Settings,
+): { readonly option: string; readonly name: string }[] {
   const given = givenOptions({ argv: [], environment, file: null });
+
+  const file = { name: OPTIONS_FILE, content: values };
+  const { doubts } = readOptionTable(SCHEDULER_TABLE, { argv: [], environment, file }).findings;
+  admitDoubts(doubts.filter(({ where }) => where in environment));
+
   return Object.keys(environment).flatMap((name) => {
     const key = findOption('environment', name)?.option;
     return key !== undefined && key in given ? [{ option: optionSpec(key).name, name }] : [];

@@ -96,7 +96,11 @@ export interface EtcdAccessOptions {
 }
 
 /** Gives each endpoint the scheme that etcdctl would use. */
-export function endpointUrls({ endpoints, cacert, cert }: EtcdAccessOptions): readonly string[] {
+export function endpointUrls({
+  endpoints,
+  cacert,
+  cert,
+}: Pick<EtcdAccessOptions, 'endpoints' | 'cacert' | 'cert'>): readonly string[] {
   const scheme = cacert === null && cert === null ? 'http' : 'https';
   const urls = endpoints.map((endpoint) => (endpoint.includes('://') ? endpoint : `${scheme}://${endpoint}`));
   return [...new Set(urls)];

@@ -101,5 +101,5 @@ export const FOLLOWER_TABLE: OptionTable = {
     ...RETIRED_ARCHIVE_FORMAT,
     ...Object.entries(UNREAD_VARIABLES).map(([name, why]) => ({ in: 'environment' as const, name, why })),
   ],
-  isLenient: true,
+  expandsPorts: true,
 };

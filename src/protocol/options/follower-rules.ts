@@ -1,12 +1,9 @@
-import path from 'node:path';
 import { command, sentences } from '../../base/message.ts';
-import { capabilitiesAt, isPath } from '../stores/store-kinds.ts';
+import { capabilitiesAt } from '../stores/store-kinds.ts';
 import { placeRules } from './archive-rules.ts';
-import { type Declined, isDeclined, withDeclined } from './declined.ts';
-import { isValues } from './directory-options.ts';
+import { type Declined, withDeclined } from './declined.ts';
 import { FOLLOWER_TABLE, type FollowOptions } from './follower-options.ts';
-import { isPathKind } from './mistaken-paths.ts';
-import { type OptionFile, valueText } from './option-file.ts';
+import { anchorPaths, type OptionFile } from './option-file.ts';
 import { collectValues, type OptionInputs, readOptionTable } from './option-reader.ts';
 import { contradiction, type OptionProblem } from './option-reading.ts';
 import { apiKeyRule } from './option-rules.ts';
@@ -23,10 +20,7 @@ export interface StoredFollowOptions extends Omit<FollowOptions, 'endpoints' | '
   readonly archive: string | null;
 }
 
-export interface ResolvedFollowOptions extends ResolvedOptions<FollowOptions> {
-  /** The value of the last `--endpoints`, if several add up. */
-  readonly lastEndpoints: FollowOptions['endpoints'] | undefined;
-}
+export type ResolvedFollowOptions = ResolvedOptions<FollowOptions>;
 
 /** A write is then archived within a second. No loss bound depends on it, and large batches save CPU. */
 const DIRECTORY_SEGMENT_MS = 800;
@@ -36,16 +30,14 @@ const BILLED_SEGMENT_MS = 1_000;
 export function resolveFollowOptions(inputs: OptionInputs, defaultStateDir: string): ResolvedFollowOptions {
   const { entries, allEntries, findings } = readOptionTable(FOLLOWER_TABLE, {
     ...inputs,
-    file: inputs.file && anchorPaths(inputs.file),
+    file: inputs.file && anchorPaths(FOLLOWER_TABLE, inputs.file),
   });
   const isSet = (key: string): boolean => allEntries.some(({ option }) => option === key);
   const missing = listRows(FOLLOWER_TABLE)
     .filter(([key, spec]) => isRequired(spec) && !isSet(key))
     .map(([, { name }]) => describeMissing(`--${name}`));
   if (!isSet('archive') && !isSet('archiveKeyFile')) missing.push(UNCHOSEN_ARCHIVE_KEY);
-  // A misspelt variable may be why an option is missing.
-  if (missing.length > 0) throwIfAny([...findings.problems, ...findings.doubts, ...missing]);
-  throwIfAny(findings.problems);
+  throwIfAny([...findings.problems, ...findings.misspelt, ...missing]);
 
   const values = withDeclined(collectValues(FOLLOWER_TABLE, entries));
   if (values.declined.includes('archive'))
@@ -58,8 +50,7 @@ export function resolveFollowOptions(inputs: OptionInputs, defaultStateDir: stri
   throwIfAny(broken.map(([, ...texts]) => contradiction(...texts)));
 
   const options = withFollowerDefaults(values, defaultStateDir) as FollowOptions;
-  const lastEndpoints = entries.get('endpoints')?.lastValue as ResolvedFollowOptions['lastEndpoints'];
-  return { options, warnings: findings.warnings.map(String), doubts: findings.doubts, lastEndpoints };
+  return { options, warnings: findings.warnings.map(String), doubts: findings.doubts };
 }
 
 /** Throws an `OptionsError` for a bad value, but for no missing one. */
@@ -67,7 +58,7 @@ export function resolveStoredFollowOptions(file: OptionFile, defaultStateDir: st
   const { entries, findings } = readOptionTable(FOLLOWER_TABLE, {
     argv: [],
     environment: {},
-    file: anchorPaths(file),
+    file: anchorPaths(FOLLOWER_TABLE, file),
   });
   throwIfAny(findings.problems);
 
@@ -88,20 +79,4 @@ function withFollowerDefaults(values: Declined, defaultStateDir: string): Stored
       given.archiveSegmentIntervalMs ?? (isBilled ? BILLED_SEGMENT_MS : DIRECTORY_SEGMENT_MS),
     stateDir: given.stateDir ?? defaultStateDir,
   };
-}
-
-/** A relative path counts from the file's directory. That also holds for one that JSON writes as `false` or a number. */
-function anchorPaths(file: OptionFile): OptionFile {
-  if (!isValues(file.content)) return file;
-
-  const content = { ...file.content };
-  for (const [key, { name, kind }] of listRows(FOLLOWER_TABLE)) {
-    const written = valueText(content[name]);
-    if (isDeclined(key, written)) continue;
-
-    const parsed = written !== null && isPathKind(kind) ? kind.parse(written) : null;
-    const value = parsed !== null && 'value' in parsed ? String(parsed.value) : null;
-    if (value !== null && isPath(value)) content[name] = path.resolve(path.dirname(file.name), value);
-  }
-  return { ...file, content };
 }

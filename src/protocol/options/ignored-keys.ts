@@ -5,23 +5,18 @@ import { variableOf } from './options.ts';
 
 export const looksLikeKey = (name: string): boolean => /key|crypt/i.test(name);
 
-/** The backup location whose key a setting of this name would be. */
-export function guessKeyOwner(name: string): NonNullable<Doubt['keyOf']> {
-  return /copy/i.test(name) ? 'archiveCopy' : 'archive';
-}
-
 /** Other tools have keys too, so a setting is doubted only while a backup location lacks its own. */
 export function doubtIgnoredKeys(
   ignored: readonly string[],
   isSet: (option: string) => boolean,
 ): readonly Doubt[] {
   return ignored.filter(looksLikeKey).flatMap((where) => {
-    const keyOf = guessKeyOwner(where);
+    const keyOf = /copy/i.test(where) ? 'archiveCopy' : 'archive';
     if (!isSet(keyOf) || isSet(`${keyOf}KeyFile`)) return [];
 
     const variable = variableOf(keyOf === 'archive' ? 'archive-key-file' : 'archive-copy-key-file');
     const message = `${where} looks like a key for the backups, but has no effect`;
-    const hint = `Remove it. To encrypt the backups, name the key’s file in ${variable}.`;
-    return [{ code: 'unknown', where, message, hint, keyOf }];
+    const hint = `Remove it. To encrypt a new backup location, name the key’s file in ${variable}.`;
+    return [{ code: 'unknown', where, message, hint }];
   });
 }

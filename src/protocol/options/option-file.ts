@@ -1,8 +1,12 @@
+import path from 'node:path';
 import { command, sentences } from '../../base/message.ts';
 import { excerpt } from '../../base/printable-text.ts';
+import { isPath } from '../stores/store-kinds.ts';
+import { isDeclined } from './declined.ts';
+import { isPathKind } from './mistaken-paths.ts';
 import { findInTable } from './option-names.ts';
 import { type Entry, parseRawOption, type Reading } from './option-reading.ts';
-import type { OptionTable } from './option-table.ts';
+import { listRows, type OptionTable } from './option-table.ts';
 
 /** A parsed options file. The file name is used in error messages. */
 export interface OptionFile {
@@ -37,7 +41,6 @@ export function readOptionFile<Key extends string>(
     if (value === '') continue;
     const where = name === '' ? fileName : `${excerpt(name)} in ${fileName}`;
     const found = findInTable(table, 'file', name);
-    if (value === null && found !== null && table.isLenient) continue;
     const fromJson = found === null ? undefined : table.specs[found.option].kind.fromJson;
     const text = fromJson?.(value) ?? valueText(value);
     if (name === '' || text === null) {
@@ -55,21 +58,40 @@ export function readOptionFile<Key extends string>(
   return entries;
 }
 
+/** A relative path counts from the file's directory. That also holds for one that JSON writes as `false` or a number. */
+export function anchorPaths(table: OptionTable, file: OptionFile): OptionFile {
+  if (!isValues(file.content)) return file;
+
+  const content = { ...file.content };
+  for (const [key, { name, kind }] of listRows(table)) {
+    const written = valueText(content[name]);
+    if (written === null || !isPathKind(kind) || isDeclined(key, written) || kind.isSecret?.(written))
+      continue;
+
+    const parsed = kind.parse(written);
+    const value = parsed !== null && 'value' in parsed ? String(parsed.value) : null;
+    if (value !== null && isPath(value)) content[name] = path.resolve(path.dirname(file.name), value);
+  }
+  return { ...file, content };
+}
+
+const isValues = (content: unknown): content is Readonly<Record<string, unknown>> =>
+  typeof content === 'object' && content !== null && !Array.isArray(content);
+
 type Leaf = readonly [name: string, value: unknown];
 
-function listLeaves(table: OptionTable, value: unknown, path: string, depth: number): readonly Leaf[] {
-  const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
-  if (!isObject || depth >= DEPTH_MAX) return [[path, value]];
+function listLeaves(table: OptionTable, value: unknown, key: string, depth: number): readonly Leaf[] {
+  if (!isValues(value) || depth >= DEPTH_MAX) return [[key, value]];
 
   const entries = Object.entries(value);
   // If an option is set to `{}`, keep that value so that validation rejects it.
-  if (entries.length === 0 && findInTable(table, 'file', path) !== null) return [[path, value]];
+  if (entries.length === 0 && findInTable(table, 'file', key) !== null) return [[key, value]];
   return entries.flatMap(([name, inner]) =>
-    listLeaves(table, inner, path === '' ? name : `${path}.${name}`, depth + 1),
+    listLeaves(table, inner, key === '' ? name : `${key}.${name}`, depth + 1),
   );
 }
 
-export function valueText(value: unknown): string | null {
+function valueText(value: unknown): string | null {
   if (typeof value === 'string') return value;
   if (typeof value === 'boolean' || (typeof value === 'number' && Number.isFinite(value)))
     return String(value);

@@ -7,7 +7,7 @@ import { doubtIgnoredKeys } from './ignored-keys.ts';
 import { isPathKind, objectToPath } from './mistaken-paths.ts';
 import { type OptionFile, readOptionFile } from './option-file.ts';
 import { readFlags } from './option-flags.ts';
-import { describeRepetition, joinLists } from './option-kinds.ts';
+import { joinLists } from './option-kinds.ts';
 import { findInTable, findRetired } from './option-names.ts';
 import { createFindings, type Entry, type Findings, parseRawOption, type Reading } from './option-reading.ts';
 import type { OptionSpec } from './option-spec.ts';
@@ -15,7 +15,7 @@ import { listRows, type OptionTable } from './option-table.ts';
 import { ENVIRONMENT_PREFIX } from './options.ts';
 import { isServiceLink } from './service-links.ts';
 
-/* Reads a service's options from its flags, its environment and its file, in that order of precedence. */
+/* Reads a command's options from its flags, its environment and its file, in that order of precedence. */
 
 export interface OptionInputs {
   /** The arguments after the name of the command. */
@@ -41,7 +41,7 @@ export interface ReadOptions<Key extends string> {
   readonly findings: Findings;
 }
 
-/** Environment variables that start with `ETCD_MESOS_`, and that no table has. */
+/** Environment variables that start with `ETCD_MESOS_`, and that a service need not know. */
 const OTHER_VARIABLES = [
   'ETCD_MESOS_CONFIG',
   'ETCD_MESOS_LAUNCH',
@@ -97,33 +97,26 @@ export function collectValues<Key extends string>(
 function pick<Key extends string>(
   spec: OptionSpec<unknown>,
   settings: readonly Entry<Key>[],
-  { table, findings }: Reading<Key>,
+  { findings }: Reading<Key>,
 ): Entry<Key> | null {
   const strong = settings.filter((entry) => !entry.weak);
   const rivals = strong.length > 0 ? strong : settings.slice(0, 1);
-  const chosen = table.isLenient ? rivals.at(-1) : rivals[0];
+  const chosen = rivals[0];
   if (chosen === undefined) return null;
 
-  const problem = (table.isLenient ? [chosen] : rivals).find((entry) => entry.problem !== null)?.problem;
+  const problem = rivals.find((entry) => entry.problem !== null)?.problem;
   if (problem != null) {
     findings.problems.push(problem);
     return null;
   }
 
   const { name, kind } = spec;
-  const other = rivals.find(
-    (entry) => entry.problem !== null || kind.format(entry.value) !== kind.format(chosen.value),
-  );
+  const other = rivals.find((entry) => kind.format(entry.value) !== kind.format(chosen.value));
   if (other === undefined) return chosen;
 
   const texts = rivals.map(({ text }) => text);
   const list = chosen.source === 'flag' ? joinLists(kind, texts) : null;
-  if (list !== null) return { ...chosen, value: list.value, lastValue: chosen.value };
-
-  if (table.isLenient) {
-    findings.warnings.push(describeRepetition(`--${name}`));
-    return chosen;
-  }
+  if (list !== null) return { ...chosen, value: list.value };
 
   const flag = optionName(`--${name}`);
   findings.problems.push({
@@ -171,7 +164,8 @@ function readEnvironment<Key extends string>(
   for (const name of Object.keys(environment).sort()) {
     const text = environment[name];
     // Treat an empty variable as unset, because deployment templates render missing values as empty strings.
-    if (text === undefined || text === '' || OTHER_VARIABLES.includes(name)) continue;
+    if (text === undefined || text === '') continue;
+    if (OTHER_VARIABLES.includes(name) && findInTable(table, 'environment', name) === null) continue;
     if (isServiceLink(name, text)) continue;
     if (!name.startsWith(ENVIRONMENT_PREFIX)) {
       const known = findForeignVariable(table, name);

@@ -10,8 +10,7 @@ import {
 } from '../../base/message.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
-import { guessKeyOwner, looksLikeKey } from './ignored-keys.ts';
-import { isPathKind } from './mistaken-paths.ts';
+import { looksLikeKey } from './ignored-keys.ts';
 import { nearest } from './near-name.ts';
 import type { Objection, OptionKind } from './option-kinds.ts';
 import { findInTable, findOption, findRetired, namesOf, type Source } from './option-names.ts';
@@ -34,24 +33,30 @@ export function contradiction(where: string, message: Message, hint: Message): O
   return { code: 'contradiction', where, ...messageFields(message), hint };
 }
 
-/** A mistake with which an earlier release has started. Only a service that has already run with it may go on. */
+/** A mistake that keeps a service from starting, but no command from reading that service's options. */
 export interface Doubt extends OptionProblem {
   /** Set if the mistake is this value of a path option. */
   readonly path?: { readonly option: string; readonly value: string };
-  /** Set if the mistake keeps a key from this backup location. */
-  readonly keyOf?: 'archive' | 'archiveCopy';
 }
 
 /** Collects problems and warnings while options are read. */
 export interface Findings {
   readonly problems: OptionProblem[];
+  /** The variables that look like a misspelt option. */
+  readonly misspelt: OptionProblem[];
   readonly doubts: Doubt[];
   readonly warnings: Message[];
   /** The settings that were dropped with only a warning. */
   readonly ignored: string[];
 }
 
-export const createFindings = (): Findings => ({ problems: [], doubts: [], warnings: [], ignored: [] });
+export const createFindings = (): Findings => ({
+  problems: [],
+  misspelt: [],
+  doubts: [],
+  warnings: [],
+  ignored: [],
+});
 
 /** What holds for all values that one service reads. */
 export interface Reading<Key extends string = string> {
@@ -69,13 +74,11 @@ export interface Entry<Key extends string = string> {
   readonly where: string;
   readonly text: string;
   readonly value: unknown;
-  /** Set if `value` is a list that repeated flags add up to. */
-  readonly lastValue?: unknown;
   readonly weak: boolean;
   readonly isLastResort: boolean;
   /**
    * The parse error, or `null` if the value is valid. An invalid environment variable may belong to another program.
-   * Its error is therefore ignored if another setting overrides it, and so is any error of a lenient table.
+   * Its error is therefore ignored if another setting overrides it.
    */
   readonly problem: OptionProblem | null;
 }
@@ -117,17 +120,14 @@ export function parseRawOption<Key extends string>(given: Given, reading: Readin
   }
   // Values from a file with Windows line endings may end with \r.
   const line = written.replace(/[\r\n]+$/, '');
-  // A follower's paths have always been taken as they are written.
-  const isLiteral = isSecret || (table.isLenient && isPathKind(kind));
-  const text = isLiteral ? line : withPorts(line, where, reading);
+  const text = isSecret || !table.expandsPorts ? line : withPorts(line, where, reading);
   if (text === null || isUnfitDefault(alias, where, text, findings)) return null;
   const parsed = kind.parse(rewrite(text, alias, where, findings));
   const isLastResort = alias?.isLastResort === true;
   const entry = { option, source, where, text, weak: alias?.weak === true, isLastResort };
   if (parsed !== null && 'value' in parsed) return { ...entry, value: parsed.value, problem: null };
   const problem = badValue(spec, where, text, parsed);
-  const mayBeOverridden = table.isLenient || (source === 'environment' && alias !== null);
-  if (mayBeOverridden) return { ...entry, value: null, problem };
+  if (source === 'environment') return { ...entry, value: null, problem };
   findings.problems.push(problem);
   return null;
 }
@@ -164,7 +164,7 @@ function isUnfitDefault(
 }
 
 function noteUnknown({ source, name: spelled, where, text }: Given, { table, findings }: Reading): void {
-  const { problems, doubts, warnings, ignored } = findings;
+  const { problems, misspelt, warnings, ignored } = findings;
   const name = spelled.replace(/^-/, '');
   const retired = findRetired(source, name, table);
   if (retired?.rejects?.value.test(text?.trim() ?? '') === true) {
@@ -178,7 +178,7 @@ function noteUnknown({ source, name: spelled, where, text }: Given, { table, fin
   }
   // A shell may have the scheduler's variables while it starts another service.
   const isSchedulers = source === 'environment' && findOption(source, name) !== null;
-  const maySuggest = !isSchedulers && problems.length + doubts.length < NEAREST_MAX;
+  const maySuggest = !isSchedulers && problems.length + misspelt.length < NEAREST_MAX;
   const isKey = source === 'environment' && looksLikeKey(name);
   const candidates = namesOf(table, source).filter((known) => !isKey || looksLikeKey(known));
   const near = maySuggest ? nearest(name, candidates) : null;
@@ -192,14 +192,8 @@ function noteUnknown({ source, name: spelled, where, text }: Given, { table, fin
   const help = sentences`See ${command(`${table.command} --help`)}.`;
   const hint =
     near === null ? help : sentences`Did you mean ${source === 'flag' ? `--${near}` : near}? ${help}`;
-  const problem: OptionProblem = { code: 'unknown', where, message: `unknown option ${where}`, hint };
-  if (source !== 'environment' || !table.isLenient) {
-    problems.push(problem);
-    return;
-  }
-
-  const isArchiveKey = near !== null && /ARCHIVE_(COPY_)?KEY_FILE$/.test(near);
-  doubts.push(isArchiveKey ? { ...problem, keyOf: guessKeyOwner(near) } : problem);
+  const found = source === 'environment' ? misspelt : problems;
+  found.push({ code: 'unknown', where, message: `unknown option ${where}`, hint });
 }
 
 /** Converts the value of a legacy option to the format that the current option expects. */

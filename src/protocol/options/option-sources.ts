@@ -59,7 +59,7 @@ export function resolveOptions(inputs: OptionInputs, { needsMaster = true } = {}
     ({ where, value }) => where === CONFIRMED_UNINSTALL && value === 'true',
   );
   if (isConfirmed && !entries.has('destroyData')) given['destroyData'] = given['uninstall'];
-  throwIfAny([...packageAppProblems(environment), ...findings.problems]);
+  throwIfAny([...packageAppProblems(environment), ...findings.problems, ...findings.misspelt]);
   const complete = withDeclined(given as unknown as GivenOptions);
   const options = withDefaults(complete);
   const broken = validateOptions(complete, options);
@@ -77,7 +77,7 @@ export function resolveOptions(inputs: OptionInputs, { needsMaster = true } = {}
 /** Returns only the options that the user has set. Throws an {@link OptionsError} for a bad value, but for no conflict. */
 export function givenOptions(inputs: OptionInputs): Partial<GivenOptions> {
   const { entries, findings } = readOptionTable(SCHEDULER_TABLE, inputs);
-  throwIfAny(findings.problems);
+  throwIfAny([...findings.problems, ...findings.misspelt]);
 
   const own = [...entries.values()].filter(({ weak }) => !weak);
   return Object.fromEntries(own.map(({ option, value }) => [option, value]));

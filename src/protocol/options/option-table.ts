@@ -2,25 +2,22 @@ import type { OptionSpec } from './option-spec.ts';
 import { OPTIONS, type OptionKey } from './options.ts';
 import { RETIRED, type RetiredName } from './retired-options.ts';
 
-/** What the option reader must know of one service. */
+/** What the option reader must know of one command. */
 export interface OptionTable<Key extends string = string> {
   /** The command whose help lists the options. */
   readonly command: string;
   readonly specs: Readonly<Record<Key, OptionSpec<unknown>>>;
   /** Names that are accepted, and have no effect. */
   readonly retired: readonly RetiredName[];
-  /**
-   * Whether a release of the service has started with a repeated flag, a misspelt variable, or `null` in its file. The
-   * reader then refuses none of these.
-   */
-  readonly isLenient: boolean;
+  /** Whether `$PORT0` in a value stands for the port that Marathon has assigned. */
+  readonly expandsPorts?: true;
 }
 
 export const SCHEDULER_TABLE: OptionTable<OptionKey> = {
   command: 'scheduler',
   specs: OPTIONS,
   retired: RETIRED,
-  isLenient: false,
+  expandsPorts: true,
 };
 
 export function listRows<Key extends string>({

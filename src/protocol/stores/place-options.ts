@@ -8,7 +8,6 @@ const KEY_FILE: PlaceOption = {
   name: 'key-file',
   holds: 'key',
   kind: pathKind,
-  placeholder: 'file',
   archive: {
     about:
       'File with the key that encrypts the archive: 32 bytes as 64 hexadecimal digits. Every ' +

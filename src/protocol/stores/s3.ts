@@ -36,7 +36,6 @@ export const S3 = {
     s3Endpoint: {
       name: 's3-endpoint',
       kind: endpointKind,
-      placeholder: 'url',
       archive: {
         about: 'Address of an S3-compatible server to use instead of Amazon S3.',
         whenAbsent: 'Amazon S3',
@@ -49,7 +48,6 @@ export const S3 = {
     s3Region: {
       name: 's3-region',
       kind: textKind(/^[A-Za-z0-9-]{1,64}$/, 'the name of a region, such as eu-central-1'),
-      placeholder: 'region',
       archive: {
         about: 'Region of the bucket.',
         whenAbsent: `AWS_REGION, AWS_DEFAULT_REGION or the AWS profile, else ${S3_REGION_DEFAULT}`,
@@ -74,7 +72,6 @@ export const S3 = {
       name: 's3-ca-file',
       holds: 'credential',
       kind: pathKind,
-      placeholder: 'file',
       archive: {
         about:
           'PEM file with CA certificates for the S3 server. They are trusted in addition to the system CAs.',
@@ -91,7 +88,6 @@ export const S3 = {
       name: 's3-credentials-file',
       holds: 'credential',
       kind: pathKind,
-      placeholder: 'file',
       // The package sets the variable of the AWS CLI instead, whose file may have several profiles.
       archive: {
         about: 'AWS credentials file with one profile of any name.',

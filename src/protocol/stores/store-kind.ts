@@ -14,13 +14,11 @@ export interface StoreKind {
   readonly options: Readonly<Record<string, PlaceOption>>;
 }
 
-/** `s3-region` is `--archive-s3-region` and `--archive-copy-s3-region`, and a command's `--s3-region` and `--to-s3-region`. */
+/** `s3-region` is `--archive-s3-region` and `--archive-copy-s3-region`. A command also takes `--s3-region` and `--to-s3-region`. */
 export interface PlaceOption {
   readonly name: string;
   readonly holds?: Holds;
   readonly kind: OptionKind<string>;
-  /** What a command's help calls the value. A switch has none. */
-  readonly placeholder?: string;
   readonly archive: PlaceTexts & { readonly command: string; readonly changes?: Changes };
   /** Without a text of its own, the copy has the archive's `whenAbsent`, and its `command` refers to the archive's. */
   readonly copy: PlaceTexts;
@@ -28,7 +26,7 @@ export interface PlaceOption {
   readonly isInherited?: true;
   /** Everyone who can read the status may see the value. A drill then takes it from the scheduler. */
   readonly isPublic?: true;
-  /** Equal URLs on different servers are different stores. Commands leave the value for the store to check. */
+  /** Equal URLs on different servers are different stores. */
   readonly namesServer?: true;
   /** Generated configurations spell this value out, so it is accepted beside another kind of store. */
   readonly usual?: string;

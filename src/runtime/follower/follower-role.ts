@@ -10,37 +10,32 @@ import { ETCD_QUOTA_DEFAULT_BYTES } from '../../etcd/quota.ts';
 import type { WrapSocket } from '../../etcd/wrapped-socket.ts';
 import { Follower } from '../../follower/follower.ts';
 import type { FollowerOptions } from '../../follower/follower-ports.ts';
-import { endpointUrls } from '../../protocol/options/etcd-access-options.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
 import type { ResolvedFollowOptions } from '../../protocol/options/follower-rules.ts';
-import { describeRepetition } from '../../protocol/options/option-kinds.ts';
 import { isKeyUnchosen, newArchiveRefusal } from '../../protocol/options/unchosen.ts';
+import { lookForArchive } from '../archive/archive-presence.ts';
 import { type BackupDisk, diskWarningsOf, watchBackupDisks } from '../archive/backup-disks.ts';
 import { createKeyFiles, findAbsentKeyFiles } from '../archive/new-archive-key.ts';
 import { createArchiveAccess } from '../archive/scheduler-archive.ts';
+import { placeOf } from '../archive/scheduler-places.ts';
 import { batchReads, READ_PAUSE_MS } from '../http/batch-reads.ts';
-import { EtcdAccessError } from '../http/etcd-access-error.ts';
 import { probeEtcd } from '../http/etcd-probe.ts';
 import { type ExternalEtcd, openExternalEtcd } from '../http/external-etcd.ts';
 import { createLogger } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
 import { plainArchiveWarnings } from '../open-defaults.ts';
-import { admitDoubts, hasArchive } from '../option-doubts.ts';
+import { admitDoubts } from '../option-doubts.ts';
 import { StartError } from '../start-error.ts';
-import { openFileStateStore } from '../state/file-state-store.ts';
+import { openFileStateStore, readRecordIn } from '../state/file-state-store.ts';
 import { startFollowerServer } from './follower-server.ts';
-import { loadFollowerState } from './follower-state.ts';
+import { loadFollowerState, readFollowerState } from './follower-state.ts';
 import type { FollowerTerminal } from './follower-terminal.ts';
 import { openKeyFiles } from './key-files.ts';
 import { createOtherClocks } from './other-clocks.ts';
 
 interface Parts {
   readonly options: FollowOptions;
-  /** The mistakes in the options with which this follower has run before. */
-  readonly mistakes: readonly Finding[];
-  /** The endpoints that a later `--endpoints` follows. Release 0.8 ignored them, so they may be another cluster's. */
-  readonly overridden: readonly string[];
   readonly etcd: ExternalEtcd;
   readonly clock: Clock;
   readonly log: Logger;
@@ -59,29 +54,15 @@ export async function runFollower(
   signal: AbortSignal,
   terminal?: FollowerTerminal,
 ): Promise<void> {
-  const { options, warnings, doubts, lastEndpoints } = resolved;
+  const { options, warnings, doubts } = resolved;
   const clock = createSystemClock();
-  const mistakes = await admitDoubts(doubts, options);
+  const mistakes = admitDoubts(doubts);
 
   const log = terminal?.log ?? createLogger({ level: options.logLevel });
   log.info('follower starts', { version: VERSION, build: BUILD_ID, node: process.version, pid: process.pid });
-  for (const warning of [...warnings, ...mistakes.map(({ message }) => String(message))])
-    log.warn('option', { warning });
+  for (const warning of [...warnings, ...mistakes]) log.warn('option', { warning });
 
-  const lastUrls = endpointUrls({ ...options, endpoints: lastEndpoints ?? options.endpoints });
-  const overridden = endpointUrls(options).filter((url) => !lastUrls.includes(url));
-  const parts = { options, mistakes, overridden, clock, log, terminal };
-
-  try {
-    await connectAndServe(parts, signal);
-  } catch (error) {
-    // Release 0.8 read only the last list, so a follower may have run with a wrong one before it.
-    const mayBeEarlierList = error instanceof EtcdAccessError && lastEndpoints !== undefined;
-    if (!mayBeEarlierList || !(await hasArchive(options))) throw error;
-
-    log.warn('option', { warning: `${describeRepetition('--endpoints')}, because ${error.message}` });
-    await connectAndServe({ ...parts, options: { ...options, endpoints: lastEndpoints } }, signal);
-  }
+  await connectAndServe({ options, clock, log, terminal }, signal);
   log.info('follower stopped');
 }
 
@@ -107,7 +88,6 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
   const watching = keyFiles.watch(stop.signal);
   const diskFindings = watchDisks(parts, stop.signal);
   const findings = (): readonly Finding[] => [
-    ...parts.mistakes,
     ...plainArchiveWarnings(options),
     ...keyFiles.warnings(),
     ...diskFindings(),
@@ -119,7 +99,6 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
       ...(await loadFollowerState(store, options.stateDir, ids)),
       access,
       endpoints: etcd.urls,
-      overridden: parts.overridden,
       connect: (url) => createHistoryClient(etcd.currentEndpoint(url), clock),
       readOtherClocks: createOtherClocks(etcd, access, clock),
       hostName: hostname(),
@@ -141,10 +120,21 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
 async function admitArchive({ options, clock, log }: Parts): Promise<void> {
   const absent = await findAbsentKeyFiles(options);
   if (absent.length === 0 && !isKeyUnchosen(options)) return;
-  if (await hasArchive(options)) return;
+  if (await hasArchive(options, clock)) return;
 
   if (isKeyUnchosen(options)) throw newArchiveRefusal(options.archive);
   await createKeyFiles(absent, options, { clock, log });
+}
+
+/** The state answers first, because the location may be away. A default state directory may be another archive's. */
+async function hasArchive(options: FollowOptions, clock: Clock): Promise<boolean> {
+  const hasState = (await readRecordIn(options.stateDir).catch(() => null)) !== null;
+  const location = placeOf(options.archive, options);
+  const state = await readFollowerState(options.stateDir).catch(() => null);
+  const known = state?.archive ?? null;
+  const isRemembered =
+    known === null ? hasState : known.place === location.archive && known.id !== options.archiveGivenUp;
+  return isRemembered || (await lookForArchive(location, clock)) === 'present';
 }
 
 /** A first start on an empty mount point makes an archive on this host's own disk, and nothing else would show that. */

@@ -32,8 +32,6 @@ export interface Monitoring {
 
 export function createMonitoring(parts: {
   readonly options: SchedulerOptions;
-  /** The mistakes in the options with which this scheduler has run before. */
-  readonly mistakes: readonly Finding[];
   readonly recentLog: RecentLines;
   readonly connector: Connector;
   readonly fileWatch: FileWatch | null;
@@ -64,7 +62,6 @@ export function createMonitoring(parts: {
       ...heaps.warnings(),
       ...proxies.warnings(),
       ...ofBackupDisks,
-      ...parts.mistakes,
       ...openDefaults,
       ...(hasLeader ? leftOverIn(options) : []),
     ],

@@ -1,5 +1,4 @@
 import type { ArchiveAccess } from '../../archiving/archive-access.ts';
-import type { Finding } from '../../assessment/problems.ts';
 import { BUILD, BUILD_ID, VERSION } from '../../base/build.ts';
 import { option, sentences } from '../../base/message.ts';
 import { type Clock, type HttpTransport, type Logger, StateStoreError } from '../../base/ports.ts';
@@ -82,7 +81,7 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
   });
   if (resolved === null) return;
   const { options, warnings, doubts } = resolved;
-  const mistakes = await admitDoubts(doubts, options);
+  const mistakes = admitDoubts(doubts);
   const recentLog = createRecentLines(SCHEDULER_LOG_LINES);
   const log = createLogger({ level: options.logLevel, onLine: recentLog.add });
   log.info('scheduler starts', {
@@ -91,8 +90,7 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
     node: process.version,
     pid: process.pid,
   });
-  for (const warning of [...warnings, ...mistakes.map(({ message }) => String(message))])
-    log.warn('option', { warning });
+  for (const warning of [...warnings, ...mistakes]) log.warn('option', { warning });
 
   try {
     await assertKeysDelivered(options, inputs.environment);
@@ -103,7 +101,7 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
     const hosted = { ...placed, isInSandbox: await isInSandbox(options.stateDir, sandbox) };
     const installation = readInstallation(inputs.environment);
     const deployment = readDeployment(inputs.environment);
-    const given = { log, recentLog, wrapPorts, ownKey, sandbox, installation, deployment, mistakes };
+    const given = { log, recentLog, wrapPorts, ownKey, sandbox, installation, deployment };
     while ((await runWith(hosted, given, stop.signal)) === 'again')
       log.info('scheduler starts again after the uninstall');
   } catch (error) {
@@ -126,7 +124,7 @@ async function runWith(
   options: PlacedOptions,
   given: Pick<
     Parts,
-    'log' | 'recentLog' | 'wrapPorts' | 'installation' | 'deployment' | 'ownKey' | 'mistakes' | 'sandbox'
+    'log' | 'recentLog' | 'wrapPorts' | 'installation' | 'deployment' | 'ownKey' | 'sandbox'
   >,
   signal: AbortSignal,
 ): Promise<ProcessEnd> {
@@ -211,7 +209,6 @@ async function assertFitForNewCluster(
 
 interface Parts {
   readonly options: PlacedOptions;
-  readonly mistakes: readonly Finding[];
   readonly log: Logger;
   readonly recentLog: RecentLines;
   readonly installation: Installation;

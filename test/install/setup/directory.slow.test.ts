@@ -12,10 +12,13 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Command } from 'commander';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { OFFERED_OPTIONS } from '../../../scripts/package/package-keys.ts';
+import { readRows } from '../../../src/cli/common/read-rows.ts';
+import { proxyOptions } from '../../../src/cli/proxy/proxy-flags.ts';
 import type { Facts } from '../../../src/install/setup/choices.ts';
-import { archiveDefaults, proxyDefaults } from '../../../src/install/setup/command-defaults.ts';
+import { archiveDefaults, readProxyFile } from '../../../src/install/setup/command-defaults.ts';
 import { packageKeysFor } from '../../../src/install/setup/dcos.ts';
 import { marathonAppOf } from '../../../src/install/setup/marathon.ts';
 import { assertUnused, createDirectory } from '../../../src/install/setup/new-directory.ts';
@@ -169,9 +172,10 @@ describe('a directory', () => {
       etcdBinary: '/opt/etcd',
       stateDir: 'state',
     });
-    expect(await proxyDefaults(moved)).toMatchObject({
-      'proxy-token-file': join(moved, 'proxy/proxy.token'),
-    });
+    const proxy = new Command();
+    for (const option of proxyOptions()) proxy.addOption(option);
+    readRows(proxy, {}, await readProxyFile(moved));
+    expect(proxy.opts()).toMatchObject({ proxyTokenFile: join(moved, 'proxy/proxy.token') });
   });
 
   test('says what it lacks', async () => {

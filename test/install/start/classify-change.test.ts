@@ -46,7 +46,7 @@ const SUSPECT = /token|key|secret|password|credential|account|certificate|image|
 test('each option of the scheduler or the proxy that sounds like a credential or a release is declared', () => {
   const names = [
     ...Object.values(OPTIONS).map(({ name }) => name),
-    ...proxyOptions({}).map((one) => one.name()),
+    ...proxyOptions().map((one) => one.name()),
   ];
   const undeclared = names.filter((name) => classifyFileChange(change(name)).holds === undefined);
 

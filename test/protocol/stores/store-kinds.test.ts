@@ -12,10 +12,9 @@ test.for(SCHEMES)('the example of %s is accepted for the archive and for its cop
 });
 
 test.for(PLACE_OPTIONS)('$name is written as the commands and the package expect', (row) => {
-  const { key, name, scheme, kind, placeholder } = row;
+  const { key, name, scheme } = row;
   expect(new Option(`--${name}`).attributeName()).toBe(key);
   expect(name).toMatch(new RegExp(scheme === null ? '^key-' : `^${scheme}-`));
-  expect(placeholder === undefined).toBe(kind.whenAlone !== undefined);
 });
 
 test('a copy inherits the key and the credentials, but not the server', () => {

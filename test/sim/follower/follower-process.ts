@@ -26,7 +26,6 @@ export class FollowerProcess {
   /** What `--endpoints` names at the next start. */
   etcd: FollowedEtcd;
   /** The URLs among them that are not in the last `--endpoints`. */
-  overridden: readonly string[] = [];
   /** `--take-over-epoch` at the next start. */
   takesOverEpoch: number | null = null;
   /** Whether a scenario expects that a process may end by itself. */
@@ -118,7 +117,6 @@ export class FollowerProcess {
 
     const follower = new Follower({
       endpoints: this.etcd.members.map(({ host }) => `http://${host}:2379`),
-      overridden: this.overridden,
       connect: (url) => killable.port(world.connect(this, url)),
       access: { ...archiveOf(access, killable, this.crash), withScratch: access.withScratch, takesOverEpoch },
       state: this.state,

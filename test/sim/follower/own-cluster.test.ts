@@ -328,34 +328,3 @@ test.each(['running', 'new'])(
     expect(world.followers.map(({ isHealthy }) => isHealthy)).toEqual([true, true, true]);
   },
 );
-
-test('an earlier --endpoints of another cluster gets no epoch, whatever happens to the last', async () => {
-  const world = new FollowerWorld({ seed: 1, members: 2, followers: 1, hasCopy: false });
-  const { etcd } = world;
-  const [earlier = expect.unreachable(), last = expect.unreachable()] = etcd.members;
-  const follower = world.followers[0] ?? expect.unreachable();
-  etcd.restart(earlier, null);
-  follower.start();
-  await world.run(3_000, 10);
-  await world.awaitWriter();
-  await stop(world, follower);
-
-  const foreign = etcd.createEmpty('b2');
-  etcd.write(100, foreign);
-  etcd.restart(earlier, foreign);
-  etcd.restart(last, null);
-  follower.overridden = [`http://${earlier.host}:2379`];
-  follower.start();
-  await world.run(120_000);
-  expect(follower.follower?.view()).toMatchObject({ epoch: 1, endPins: [] });
-  expect(follower.isHealthy).toBe(false);
-
-  etcd.restart(last, etcd.current);
-  await world.run(3_000, 10);
-  expect((await world.awaitWriter()).follower?.view().epoch).toBe(1);
-
-  etcd.current = etcd.createEmpty();
-  etcd.restart(last, etcd.current);
-  await world.run(3_000, 5);
-  expect((await world.awaitWriter()).follower?.view().epoch).toBe(2);
-});
