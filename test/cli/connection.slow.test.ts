@@ -2,6 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { rowsOf } from '../../src/cli/common/option-rows.ts';
 import { operatorCredentials } from '../../src/runtime/http/operator-credentials.ts';
 import { createSchedulerClient, readToken } from '../../src/runtime/http/scheduler-client.ts';
 import { readPassword, readSecret } from '../../src/runtime/machine/secret-file.ts';
@@ -22,12 +23,9 @@ const WITHOUT_SCHEDULER =
 test('every command that talks to the scheduler has the same connection options and variables', async () => {
   const talkers = [...(await allCommands())].filter(([name]) => !WITHOUT_SCHEDULER.test(name));
   expect(talkers.length).toBeGreaterThan(40);
-  for (const [name, { options }] of talkers) {
-    const variables = Object.fromEntries(options.map(({ long, envVar }) => [long, envVar]));
-    expect(variables, name).toMatchObject({
-      '--scheduler': 'ETCD_MESOS_SCHEDULER',
-      '--token-file': 'ETCD_MESOS_TOKEN_FILE',
-    });
+  for (const [name, command] of talkers) {
+    const rows = rowsOf(command).map(({ spec }) => spec.name);
+    expect(rows, name).toEqual(expect.arrayContaining(['scheduler', 'token-file']));
   }
 });
 

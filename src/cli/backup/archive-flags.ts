@@ -15,14 +15,10 @@ export interface ArchiveFlags extends ArchiveLocation {
 
 /** Adds the options of commands that open an archive. */
 export function addArchiveOptions(command: Command, { isOptional = false } = {}): Command {
-  const about = `Directory or ${URL_EXAMPLES} of the archive`;
-  command.addOption(new RowOption(ARCHIVE_OPTIONS.archive, about).helpGroup(SHARED_HEADINGS.archive));
-
-  return addAccessOptions(command).hook('preAction', () => {
-    const { archive, snapshot } = command.opts<{ archive?: string; snapshot?: string }>();
-    if (!isOptional && (archive ?? snapshot) === undefined)
-      command.error("error: required option '--archive <location>' not specified");
-  });
+  const about = `Directory or ${URL_EXAMPLES} of the archive; or set ETCD_MESOS_ARCHIVE`;
+  const archive = new RowOption(ARCHIVE_OPTIONS.archive, about).helpGroup(SHARED_HEADINGS.archive);
+  archive.isNeeded = !isOptional;
+  return addAccessOptions(command.addOption(archive));
 }
 
 /** Adds the options that say how an archive is reached. */

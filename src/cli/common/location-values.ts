@@ -35,9 +35,14 @@ type Overrides = readonly string[];
 
 export async function takeArchive(command: Command, directory: string | undefined): Promise<Overrides> {
   const overrides = await offerArchive(command, directory);
-  if (directory === undefined || command.getOptionValue('archive') !== undefined) return overrides;
+  if (command.getOptionValue('archive') !== undefined) return overrides;
 
-  throw new SetupError('directory-incomplete', `the options in ${directory} name no archive`);
+  if (directory !== undefined)
+    throw new SetupError('directory-incomplete', `the options in ${directory} name no archive`);
+  const missing = rowsOf(command).find(({ isNeeded }) => isNeeded);
+  return missing === undefined
+    ? []
+    : command.error(`error: required option '${missing.flags}' not specified`);
 }
 
 export async function takeDrillArchive(command: Command, directory: string | undefined): Promise<Overrides> {

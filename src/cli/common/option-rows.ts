@@ -8,6 +8,8 @@ export class RowOption extends Option {
   readonly spec: OptionSpec<unknown>;
   /** The row's key in the scheduler's table. */
   readonly key: string;
+  /** Commander's own `mandatory` would ask for the flag before the other sources are read. */
+  isNeeded = false;
 
   /** @param short a second spelling of the flag, by which the command's code knows the value */
   constructor(spec: OptionSpec<unknown>, description: string, short?: string) {

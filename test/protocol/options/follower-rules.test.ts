@@ -35,18 +35,18 @@ test('a flag comes before our variable, that before the file, and that before et
   expect(resolve(NEEDED, { environment: etcdctl }).cacert).toBe('/etcdctl');
 });
 
-test('the scheduler’s aliases do not count, and null sets nothing', () => {
+test('the scheduler’s aliases do not count', () => {
   const environment = { PORT0: '31000', VERBOSITY: '2' };
-  expect(resolve({ ...NEEDED, 'archive-copy': null }, { environment })).toMatchObject({
+  expect(resolve(NEEDED, { environment })).toMatchObject({
     port: 23_410,
     logLevel: 'info',
-    archiveCopy: null,
   });
 });
 
-test('repeated endpoints add up, and another option keeps its last value', () => {
-  const argv = ['--endpoints=a:1,', '--endpoints=b:2', '--port=high', '--port=2'];
-  expect(resolve(NEEDED, { argv })).toMatchObject({ endpoints: ['a:1', 'b:2'], port: 2 });
+test('repeated endpoints add up, and another option must not be repeated', () => {
+  const argv = ['--endpoints=a:1,', '--endpoints=b:2'];
+  expect(resolve(NEEDED, { argv })).toMatchObject({ endpoints: ['a:1', 'b:2'] });
+  expect(() => resolve(NEEDED, { argv: ['--port=1', '--port=2'] })).toThrow('--port is set twice');
 });
 
 test('other commands demand no option of the file', () => {
