@@ -13,10 +13,14 @@ export interface ArchiveFlags extends ArchiveLocation {
   readonly json?: true;
 }
 
+const OTHERWISE = 'what the configuration directory says';
+
 /** Adds the options of commands that open an archive. */
 export function addArchiveOptions(command: Command, { isOptional = false } = {}): Command {
   const about = `Directory or ${URL_EXAMPLES} of the archive; or set ETCD_MESOS_ARCHIVE`;
-  const archive = new RowOption(ARCHIVE_OPTIONS.archive, about).helpGroup(SHARED_HEADINGS.archive);
+  const archive = new RowOption({ ...ARCHIVE_OPTIONS.archive, otherwise: OTHERWISE }, about).helpGroup(
+    SHARED_HEADINGS.archive,
+  );
   archive.isNeeded = !isOptional;
   return addAccessOptions(command.addOption(archive));
 }
@@ -32,7 +36,11 @@ export function addPlaceOptions(command: Command, place: 'archive' | 'copy'): Co
     const spec = ARCHIVE_OPTIONS[prefixed(isCopy ? 'archiveCopy' : 'archive', key)];
     const about = texts[place].command ?? `Like --${name}, for the copy`;
     const heading = SHARED_HEADINGS[isCopy ? 'copy' : (scheme ?? 'archive')];
-    command.addOption(new RowOption(spec, about, isCopy ? `to-${name}` : name).helpGroup(heading));
+    command.addOption(
+      new RowOption({ ...spec, otherwise: OTHERWISE }, about, isCopy ? `to-${name}` : name).helpGroup(
+        heading,
+      ),
+    );
   }
   return command;
 }
