@@ -113,9 +113,8 @@ export const SUITES: readonly Suite[] = [
   modules('package', 'first'),
   modules('replay', 'first'),
   modules('sim/chosen', 'first', { maxConcurrency: CORES }),
-  scenarios('smoke', 'first', {
-    paths: ['e2e/closed-cluster', 'e2e/archive', 'e2e/recovery', 'e2e/proxy', 'compatibility/surface'],
-  }),
+  scenarios('smoke', 'first', { paths: ['e2e/closed-cluster', 'e2e/archive', 'e2e/recovery', 'e2e/proxy'] }),
+  scenarios('released', 'first', { paths: ['compatibility/samples', 'compatibility/surface'] }),
 
   modules('slow', 'integration', { tools: [...USUAL_TOOLS, 'prometheus'] }),
   modules('format-1', 'integration', {

@@ -12,44 +12,39 @@ export interface Release {
   /** The number in CHANGELOG.md. */
   readonly name: string;
   readonly commit: string;
-  /** The path of the table of scheduler options. */
-  readonly optionTable: string;
 }
 
-export const FIRST: Release = { name: '0.1', commit: '8230d15', optionTable: 'src/protocol/options.ts' };
+export const FIRST: Release = { name: '0.1', commit: '8230d15' };
 /** The oldest release that a cluster can be rolled back to. */
 export const PREVIOUS: Release = {
   name: '0.2',
   commit: '8c785a3a',
-  optionTable: 'src/protocol/options/options.ts',
 };
 /** The first release that can close a cluster. */
-export const WITH_TLS: Release = { name: '0.3', commit: 'c6a646a7', optionTable: PREVIOUS.optionTable };
+export const WITH_TLS: Release = { name: '0.3', commit: 'c6a646a7' };
 /** The first release with archive format 2, and with a copy. */
-export const WITH_COPY: Release = { name: '0.4', commit: '1c75a9cb', optionTable: PREVIOUS.optionTable };
+export const WITH_COPY: Release = { name: '0.4', commit: '1c75a9cb' };
 /** The last release that logs a lease's TTL before its first key. */
 export const WITH_TTLS_FIRST: Release = {
   name: '0.5',
   commit: '15a430b9',
-  optionTable: PREVIOUS.optionTable,
 };
 /** The first release with `init` and `start`, pins and thinned backups. */
-export const WITH_START: Release = { name: '0.6', commit: 'dd117a49', optionTable: PREVIOUS.optionTable };
+export const WITH_START: Release = { name: '0.6', commit: 'dd117a49' };
 /** The first release whose units restrict their services. */
 export const WITH_RESTRICTED_UNITS: Release = {
   name: '0.7',
   commit: '0cec35f0',
-  optionTable: PREVIOUS.optionTable,
 };
 /** The first release with `backup follow`. */
-export const WITH_FOLLOWER: Release = { name: '0.8', commit: 'e1ad5607', optionTable: PREVIOUS.optionTable };
+export const WITH_FOLLOWER: Release = { name: '0.8', commit: 'e1ad5607' };
 /** The last release whose scheduler creates an open cluster by default. */
 export const OPEN_BY_DEFAULT: Release = {
   name: '0.9',
   commit: '5ad17f0c',
-  optionTable: PREVIOUS.optionTable,
 };
-export const RELEASES: readonly Release[] = [FIRST, PREVIOUS];
+/** The release that an upgrade comes from. */
+export const LAST_RELEASE: Release = { name: '0.9', commit: '5ad17f0c' };
 
 /** Builds a release and returns its entry script. */
 export async function releasedProgram(context: TestContext, release: Release): Promise<string> {
