@@ -7,7 +7,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { PROGRAM } from '../built-program.ts';
-import { FIRST, type Release } from './released-program.ts';
 
 /* Records the CLI output and API responses of a build, so that two releases can be compared. */
 
@@ -59,9 +58,6 @@ const HARMLESS_COMMANDS = [
 
 /** What prints addresses or names for other programs to use. Its output must stay the same, byte for byte. */
 const EXACT = /^(endpoints|GET \/v1\/endpoints|GET \/members|pod list)/;
-
-/** Output that differs from a release's on purpose. The upgrade notes list it. */
-const CHANGED: Readonly<Record<string, readonly string[]>> = { [FIRST.name]: ['endpoints'] };
 
 /** Commands that fail. `SCHEDULER` is replaced by a scheduler command whose master does not exist. */
 const FAILING_COMMANDS = [
@@ -125,9 +121,7 @@ export async function observeApi(url: string, program: string, archive: string):
     const whole = line.includes('ARCHIVE')
       ? line.replace('ARCHIVE', `--archive=${archive}`)
       : `${line} --scheduler=${url}`;
-    const answer = await run(program, whole, variables);
-    // Exit code 2 means that this release does not have the command.
-    if (answer.status !== 2) answers.set(line, answer);
+    answers.set(line, await run(program, whole, variables));
   }
   const metrics = await (await fetch(`${url}/v1/metrics/prometheus`)).text();
   return { answers, metrics: metrics.split('\n').filter((line) => line.startsWith('# TYPE')) };
@@ -146,16 +140,14 @@ async function findTokenFile(url: string): Promise<string | null> {
  * Checks that every response has the same status. JSON must keep its fields and their types, and text its lines. More
  * fields, lines and columns are allowed.
  */
-export function expectCompatible(before: Answers, now: Answers, release: Release): void {
+export function expectCompatible(before: Answers, now: Answers): void {
   for (const [request, { status, text }] of before.answers) {
     const { status: statusNow, text: textNow = '' } = now.answers.get(request) ?? {};
     expect.soft(statusNow, request).toBe(status);
-    if (CHANGED[release.name]?.includes(request) === true) continue;
     const json = jsonOf(text);
     if (json !== undefined) expect.soft(missingFields(json, jsonOf(textNow)), request).toEqual([]);
     else if (EXACT.test(request)) expect.soft(textNow, request).toBe(text);
-    // The sentences of the first release were reworded before the second.
-    else if (release !== FIRST && !request.includes('/metrics'))
+    else if (!request.includes('/metrics'))
       expect.soft(missingLines(text, textNow), `${request} printed:\n${textNow}`).toEqual([]);
   }
   expect(now.metrics).toEqual(expect.arrayContaining([...before.metrics]));

@@ -6,12 +6,12 @@ import { outputOf, PHASE_MS_MAX } from '../production/trial.ts';
 import { awaitCopied } from '../recovery/second-site.ts';
 import { startRecoveryTrial } from '../recovery/trial.ts';
 import { until } from '../wait.ts';
-import { releasedProgram, WITH_COPY } from './released-program.ts';
+import { LAST_RELEASE, releasedProgram } from './released-program.ts';
 
 test.for(['serves', 'is lost'])(
-  'the copy and the filled spool of 0.4 are taken over with nothing lost, if the member %s',
+  'the copy and the filled spool of the last release are taken over with nothing lost, if the member %s',
   async (member, context) => {
-    const released = await releasedProgram(context, WITH_COPY);
+    const released = await releasedProgram(context, LAST_RELEASE);
     const trial = await startRecoveryTrial(context, { agents: 1 });
     const [copy, away] = [join(trial.directory, 'copy'), `${trial.archive}-away`];
     const args = [

@@ -6,7 +6,7 @@ import { isInPrivateMachine } from '../../scripts/kubernetes/machine.ts';
 import type { Task } from '../../scripts/kubernetes/marathon.ts';
 import { TUNNEL_PROGRAMS } from '../../scripts/package/kubernetes-files.ts';
 import { PROGRAM } from '../built-program.ts';
-import { releasedProgram, WITH_COPY } from '../compatibility/released-program.ts';
+import { LAST_RELEASE, releasedProgram } from '../compatibility/released-program.ts';
 import { filesShowing } from '../package/secret-search.ts';
 import { until } from '../wait.ts';
 import { podOf, runInPrivateMachine, STEP_MS_MAX, startPodTrial } from './pod-trial.ts';
@@ -15,7 +15,7 @@ import { podOf, runInPrivateMachine, STEP_MS_MAX, startPodTrial } from './pod-tr
 const ANY_TOKEN = 'eyJhbGciOi';
 
 test('the apps of the last release are updated one by one, and no sandbox shows a secret', async (context) => {
-  const released = await releasedProgram(context, WITH_COPY);
+  const released = await releasedProgram(context, LAST_RELEASE);
   if (!isInPrivateMachine) return await runInPrivateMachine(context, TUNNEL_PROGRAMS);
   const trial = await startPodTrial(context, 1);
   const value = randomBytes(32).toString('hex');

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import { expect, test } from 'vitest';
 import { quote } from '../../src/base/shell-quote.ts';
-import { releasedProgram, WITH_START } from '../compatibility/released-program.ts';
+import { LAST_RELEASE, releasedProgram } from '../compatibility/released-program.ts';
 import { acceptedEtcds } from '../real-etcd/binaries.ts';
 import { installBuild } from '../start/site.ts';
 import { blocksUnder, commandBlocks } from './command-blocks.ts';
@@ -83,7 +83,7 @@ test('docs/backup.md, a restore into the cluster, and docs/uninstall.md', async 
 });
 
 test('docs/upgrade.md from the last release, a changed option, and a newer etcd', async (context) => {
-  const release = await releasedProgram(context, WITH_START);
+  const release = await releasedProgram(context, LAST_RELEASE);
   const { operator, directory, taskIds, view } = await startGuideCluster(context, release);
   const expectAllRestarted = async (page: string, heading: string): Promise<void> => {
     const before = taskIds();

@@ -2,7 +2,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { releasedProgram, WITH_FOLLOWER } from '../compatibility/released-program.ts';
+import { OPEN_BY_DEFAULT, releasedProgram } from '../compatibility/released-program.ts';
 import { connectTo } from '../contract/zookeeper/real.ts';
 import { lacksZooKeeper, skipUnless, skipWithout } from '../needs.ts';
 import { until } from '../wait.ts';
@@ -12,7 +12,7 @@ import { PHASE_MS_MAX, startTrial } from './trial.ts';
 test('a scheduler locks ZooKeeper only if Mesos and the members accept it', async (context) => {
   skipWithout(context, 'etcd', 'setpriv');
   skipUnless(context, !lacksZooKeeper(), 'ZooKeeper');
-  const released = await releasedProgram(context, WITH_FOLLOWER);
+  const released = await releasedProgram(context, OPEN_BY_DEFAULT);
   const zooKeeper = await startZooKeeper();
   const stranger = connectTo([zooKeeper.port], { credentials: null });
   const trial = await startTrial('refused', 1, { isOpen: true });

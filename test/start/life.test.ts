@@ -1,10 +1,5 @@
 import { expect, test } from 'vitest';
-import {
-  releasedProgram,
-  WITH_FOLLOWER,
-  WITH_RESTRICTED_UNITS,
-  WITH_START,
-} from '../compatibility/released-program.ts';
+import { LAST_RELEASE, releasedProgram } from '../compatibility/released-program.ts';
 import { until } from '../wait.ts';
 import { dropIn } from './hosts.ts';
 import { failed, installBuild, onSystemd, openSite, SOCKET, succeeded, WAIT_MS_MAX } from './site.ts';
@@ -17,10 +12,8 @@ const OPERATORS_EDITS = `echo ETCD_MESOS_ARCHIVE_KEEP_FULLS=17 >/etc/mine.env
   ${dropIn('etcd-mesos-etcd', 'EnvironmentFile=/etc/mine.env')}
   ${dropIn('etcd-proxy-etcd', 'User=root')}`;
 
-test('a cluster loses no write from its install by release 0.6 to its uninstall, with an operator’s drop-ins', async (context) => {
-  const release = await releasedProgram(context, WITH_START);
-  const nextRelease = await releasedProgram(context, WITH_RESTRICTED_UNITS);
-  const lastRelease = await releasedProgram(context, WITH_FOLLOWER);
+test('a cluster loses no write from its install by the last release to its uninstall, with an operator’s drop-ins', async (context) => {
+  const release = await releasedProgram(context, LAST_RELEASE);
   const site = await openSite(context, onSystemd, { size: 3, access: LOGIN });
   const { home, platform, attempt, run, start, edit, view } = site;
   const proxyProcess = (): Promise<string> =>
@@ -37,40 +30,27 @@ test('a cluster loses no write from its install by release 0.6 to its uninstall,
     );
   };
 
-  // Release 0.6 leaves it to the operator to lead the proxy past the master's login.
   installBuild(home, release);
   await run(`echo ${LOGIN.credentials.etcd} >secret; echo 'far:/etcd /mnt/far-away nfs nofail' >/etc/fstab`);
   await run(OPERATORS_EDITS);
   await site.init('etcd', '--principal etcd --secret-file secret --archive-copy /mnt/far-away');
   edit({ artifact: undefined, 'archive-keep-fulls': 18 });
-  edit({ scheduler: `http://127.0.0.1:${platform.port}` }, 'etcd/proxy/proxy.json');
   await run(`echo ${BOB} >bob.token; echo ${BOB} bob destroy >>etcd/roles`);
   succeeded(await start());
   const writer = startWriter(context, site, () => ETCDCTL);
   await writer.expectProgress();
 
-  installBuild(home, nextRelease);
-  const first = succeeded(await start());
-  expect(first).toMatch(/etcd-proxy-etcd still runs an older release.*systemctl restart etcd-proxy-etcd/);
-  await followAdvice(first);
-  await writer.expectProgress();
-
-  // The unit of release 0.7 keeps root from reading the proxy's files.
-  await run('systemctl restart etcd-proxy-etcd');
-  await until('the proxy’s failure', WAIT_MS_MAX, () => run('systemctl is-failed etcd-proxy-etcd'));
-
-  installBuild(home, lastRelease);
-  await followAdvice(succeeded(await start()));
-  await writer.expectProgress();
-
   installBuild(home);
   const upgrade = succeeded(await start());
   expect(upgrade).toContain('The directory’s archive-keep-fulls has no effect');
+  expect(upgrade).toMatch(/etcd-proxy-etcd still runs an older release.*systemctl restart etcd-proxy-etcd/);
+  await followAdvice(upgrade);
+  await writer.expectProgress();
+
+  await run('systemctl restart etcd-proxy-etcd');
   await writer.expectProgress();
   await expectEditsApply();
   const firstProxy = await proxyProcess();
-  await followAdvice(upgrade);
-  await writer.expectProgress();
 
   edit({ mem: '1GiB' });
   const growth = succeeded(await start());
@@ -112,7 +92,7 @@ test('a cluster loses no write from its install by release 0.6 to its uninstall,
   );
   await site.loseSite();
   await run(OPERATORS_EDITS);
-  // The directory as init wrote it has no address for the proxy.
+  // Without this address, the proxy can only ask the master, which wants a login.
   edit({ scheduler: undefined }, 'etcd/proxy/proxy.json');
   expect(failed(await start(`--master ${site.master()}`, 'etcd/proxy'))).toContain(
     'the master refuses the proxy',

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
-import { PREVIOUS, releasedProgram } from '../compatibility/released-program.ts';
+import { LAST_RELEASE, releasedProgram } from '../compatibility/released-program.ts';
 import { releaseFrom } from '../operations/releases.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { startLoad } from '../proxy/cluster/load.ts';
@@ -43,7 +43,7 @@ async function world(context: TestContext) {
 }
 
 test('a proxy follows a switch to TLS and back, and each address has the right scheme', async (context) => {
-  const released = await releasedProgram(context, PREVIOUS);
+  const released = await releasedProgram(context, LAST_RELEASE);
   const { etcd, trial, names, byName, proxyOf, start } = await world(context);
   start('--tls=off');
   await trial.inStage('open');

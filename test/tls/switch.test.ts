@@ -2,8 +2,7 @@ import { expect, test } from 'vitest';
 import { urlOf } from '../../src/protocol/launch.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import { stageOf, type TlsStage } from '../../src/protocol/tls/member-tls.ts';
-import { PROGRAM } from '../built-program.ts';
-import { PREVIOUS, releasedProgram } from '../compatibility/released-program.ts';
+import { LAST_RELEASE, releasedProgram } from '../compatibility/released-program.ts';
 import { listMembers } from '../e2e/etcd-on-mesos.ts';
 import { endpointAt } from '../member-access.ts';
 import { releaseFrom } from '../operations/releases.ts';
@@ -18,25 +17,16 @@ const TEST_MS_MAX = 1_800_000;
 test('a cluster is switched to TLS and back under a writer, with the scheduler killed at each step', {
   timeout: TEST_MS_MAX,
 }, async (context) => {
-  const { path, version } = releaseFrom(context, 5);
+  const { path } = releaseFrom(context, 5);
   const off = ['--etcd-binary', path];
   const on = [...off, '--tls=required'];
-  // The last release creates the cluster, unless it does not support this etcd.
-  const creator = version.minor < 7 ? await releasedProgram(context, PREVIOUS) : PROGRAM;
+  const released = await releasedProgram(context, LAST_RELEASE);
   const trial = await startRecoveryTrial(context, { isOpen: true });
-  trial.startBuilt(creator, ...off);
+  trial.startBuilt(released, ...off);
   const before = await trial.settled('three members are deployed');
   const writer = await trial.startWriter();
 
   await restart(trial, ...on);
-  if (creator !== PROGRAM) {
-    await until('the plan to ask for an update', PHASE_MS_MAX, async () =>
-      (await trial.command('plan', 'show', 'tls')).includes('run etcd-mesos update start'),
-    );
-    expect(await servedBy(trial)).toEqual({ clients: ['http'], peers: ['http'] });
-    await trial.command('update', 'start');
-  }
-
   let kills = await crashUntil(trial, 'peers', ...on);
   expect(await servedBy(trial)).toEqual({ clients: ['http', 'https'], peers: ['https'] });
   expect(await trial.command('plan', 'show', 'tls')).toContain('etcd-mesos tls close');
@@ -56,12 +46,9 @@ test('a cluster is switched to TLS and back under a writer, with the scheduler k
   expect(kills).toBeGreaterThanOrEqual(18);
 
   await trial.settled('the record has no TLS state', ({ tls }) => tls === undefined);
-  await trial.scheduler().stop();
-  trial.startBuilt(creator, ...off);
-  await trial.members();
   await writer.awaitWrite();
   await writer.stop();
-  const after = await trial.settled('the first program has taken over again');
+  const after = await trial.settled('the cluster is open again');
   expectSameMembers(before, after);
   await trial.expectAllWrites(after, writer.ledger);
 });

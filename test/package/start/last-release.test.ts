@@ -2,7 +2,7 @@ import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { EXAMPLE_DOWNLOADS } from '../../../scripts/package/universe-files.ts';
 import { createOrderKey } from '../../../src/protocol/signature.ts';
-import { releasedProgram, WITH_COPY } from '../../compatibility/released-program.ts';
+import { LAST_RELEASE, releasedProgram } from '../../compatibility/released-program.ts';
 import { type MarathonApp, renderApp } from '../cosmos.ts';
 import { awaitMembers, startTestDcos } from './test-dcos.ts';
 
@@ -11,8 +11,8 @@ const OPTIONS = {
   scheduler: { order_key_secret: 'order-key' },
 };
 
-test('the closed app of release 0.4 takes the new image, and then the new package, and keeps its members', async (context) => {
-  const root = dirname(dirname(await releasedProgram(context, WITH_COPY)));
+test('the closed app of the last release takes the new image, and then the new package, and keeps its members', async (context) => {
+  const root = dirname(dirname(await releasedProgram(context, LAST_RELEASE)));
   const released = (await import(
     join(root, 'scripts/package/render.ts')
   )) as typeof import('../../../scripts/package/render.ts');

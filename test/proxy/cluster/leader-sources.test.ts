@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { clientUrlOf } from '../../../src/protocol/launch.ts';
-import { PREVIOUS, releasedProgram } from '../../compatibility/released-program.ts';
+import { LAST_RELEASE, releasedProgram } from '../../compatibility/released-program.ts';
 import { releaseOf } from '../../operations/releases.ts';
 import { startDnsServer } from '../../production/dns-server.ts';
 import { scenarioEtcd } from '../../real-etcd/binaries.ts';
@@ -18,7 +18,7 @@ test.for(['current', 'released'])(
     // Without a scheduler, a new proxy would get no certificate.
     const trial = await startRecoveryTrial(context, { isOpen: true });
     if (supervisors === 'current') trial.start(etcd);
-    else trial.startBuilt(await releasedProgram(context, PREVIOUS), '--artifact=serve', etcd);
+    else trial.startBuilt(await releasedProgram(context, LAST_RELEASE), '--artifact=serve', etcd);
     const { seats } = (await trial.settled('three members')).record;
     const [leader] = await trial.members();
     await trial.scheduler().kill();
