@@ -72,21 +72,6 @@ Exit codes: 0 if nothing failed, 1 if something failed or no test ran, 2 for wro
 3 if nothing failed, but the time was over before everything had run.
 `;
 
-/** The stages' names in earlier releases. */
-const FORMER_NAMES = new Map([
-  ['k8s', 'kubernetes'],
-  ['k8s-real-mesos', 'kubernetes-real-mesos'],
-  ['mesos', 'production'],
-  ['etcd', 'real-etcd'],
-  ['crash', 'e2e/crash'],
-  ['package-start', 'package/start'],
-  ['lives', 'sim/lives'],
-  ['mutants', 'sim/mutants'],
-  ['proxy', 'proxy/cluster'],
-  ['drills', 'drills/cluster'],
-  ['monitoring', 'monitoring/cluster'],
-]);
-
 export async function requestOrExit(args: readonly string[]): Promise<Request> {
   try {
     const request = parseRequest(args);
@@ -152,9 +137,7 @@ function chosenNames(
   { all, changed, since }: Pick<CheckRequest, 'all' | 'changed' | 'since'>,
 ): readonly string[] {
   if (typed.length > 0)
-    return typed.flatMap((name) =>
-      name === 'integration' || name === 'long' ? namesIn(name) : (FORMER_NAMES.get(name) ?? name),
-    );
+    return typed.flatMap((name) => (name === 'integration' || name === 'long' ? namesIn(name) : name));
   if (since !== null) return namesIn('long');
   if (changed) return [...namesOf(STATIC_CHECKS), 'unit'];
   return all ? EVERYTHING : FIRST;

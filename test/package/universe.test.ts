@@ -52,12 +52,12 @@ test('all files are ASCII without Unicode escapes, as the Universe requires', ()
   for (const text of Object.values(FILES)) expect(text).not.toMatch(/[^\n -~]|\\u/);
 });
 
-test('the package offers an update from our releases, and none from revisions 0 to 2', () => {
+test('the package offers an update from the last release, and none from revisions 0 to 2', () => {
   expect(json('package.json')).toMatchObject({
     name: 'etcd',
     packagingVersion: '4.0',
-    upgradesFrom: ['0.1.0-3.6.17', '0.4.0-3.6.17', '0.5.0-3.6.18', '0.7.0-3.6.18', '0.8.0-3.6.18'],
-    downgradesTo: ['0.1.0-3.6.17', '0.4.0-3.6.17', '0.5.0-3.6.18', '0.7.0-3.6.18', '0.8.0-3.6.18'],
+    upgradesFrom: ['0.9.0-3.6.18'],
+    downgradesTo: ['0.9.0-3.6.18'],
   });
 });
 
@@ -65,7 +65,7 @@ test.for(['package.json', 'kubernetes/package.json', 'kubernetes-node/package.js
   '%s has this release’s version, and offers an update from the one before',
   (name) => {
     const changelog = readFileSync(new URL('../../CHANGELOG.md', import.meta.url), 'utf8');
-    const [, previous] = changelog.match(/(?<=^## )\d+\.\d+(?= \(\d)/gm) ?? [];
+    const [, previous] = changelog.match(/(?<=^## )\S+/gm) ?? [];
     const withPrevious = expect.arrayContaining([expect.stringMatching(`^${previous}\\.`)]);
 
     expect(json(name)).toMatchObject({

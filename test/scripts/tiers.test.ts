@@ -42,10 +42,6 @@ test('the first tier installs only etcd, and shares no suite with the integratio
   expect(suitesOf('integration').filter((suite) => suitesOf().includes(suite))).toEqual([]);
 });
 
-test('a stage keeps the name that it had in an earlier release', () => {
-  expect(suitesOf('k8s', 'mutants').map(({ name }) => name)).toEqual(['sim/mutants', 'kubernetes']);
-});
-
 test.for([
   [1, 24, 1],
   [2, 24, 3],

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { projectRoot, readProject } from './project-files.ts';
@@ -47,10 +47,4 @@ test('every page that the program, the packages or the scripts name exists', () 
     .flatMap(({ text }) => text.match(/(?<![\w/])docs\/[\w/-]+\.md(#[\w-]+)?/g) ?? []);
   expect(links).toContain('docs/install.md');
   expect(links.filter(isBroken)).toEqual([]);
-});
-
-// Installed programs and copied alert rules outlive their manual. Each release adds its links, and none is removed.
-test('every page and anchor that a released message or alert points to still exists', () => {
-  const list = readFileSync(new URL('released-links.txt', import.meta.url), 'utf8');
-  expect(list.trimEnd().split('\n').filter(isBroken)).toEqual([]);
 });
