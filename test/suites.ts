@@ -9,7 +9,6 @@ export type Tier = 'first' | 'integration' | 'long' | 'named';
 
 /** What scripts/lib/test-tools.sh can install. */
 export type Tool =
-  | 'auger'
   | 'bindfs'
   | 'ca-tools'
   | 'clients'
@@ -166,7 +165,7 @@ export const SUITES: readonly Suite[] = [
   scenarios('start', 'long', { timeoutMin: 30, tools: ['systemd'], covers: ['cli/setup', 'install'] }),
   scenarios('e2e/crash', 'long', { covers: [...LOOP, ...within('reconcile', 'cluster seats')] }),
   scenarios('kubernetes', 'long', {
-    tools: ['kubernetes', 'networking', 'auger'],
+    tools: ['kubernetes', 'networking'],
     covers: [
       'undo',
       ...within('cli', 'history control-plane'),
