@@ -3,7 +3,6 @@ import { type Archive, renewIdentity, scanEpochs, upgradeArchive } from '../back
 import { paced } from '../backup/upkeep/pace.ts';
 import { Packer } from '../backup/upkeep/packer.ts';
 import { storeRule } from '../backup/upkeep/stored-rule.ts';
-import { listThinned } from '../backup/upkeep/thinned-list.ts';
 import { backoffMs } from '../base/backoff.ts';
 import { HOUR_MS } from '../base/duration.ts';
 import { describeError } from '../base/errors.ts';
@@ -114,7 +113,6 @@ export class FormatKeeper {
       if (rule !== asked && rule !== this.#reportedRule)
         report(`${location} keeps its own rule ${rule}`, 'only `backup prune --keep-thinned` shortens it');
       this.#reportedRule = rule;
-      await listThinned(archive, { signal });
     } catch (error) {
       // The survey reports it, and packing must go on.
       if (!isDamage(error)) throw error;

@@ -1,6 +1,6 @@
 import { type Archiver, type ArchiverOptions, startArchiver } from '../backup/archiver/archiver.ts';
+import type { RestoreTest } from '../backup/catalogue/catalogue.ts';
 import type { Archive } from '../backup/log/archive.ts';
-import type { RestoreTest } from '../backup/log/test-record.ts';
 import { paced } from '../backup/upkeep/pace.ts';
 import { backoffMs } from '../base/backoff.ts';
 import { orAborted, withDeadline } from '../base/deadline.ts';

@@ -2,10 +2,11 @@ import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Schedule } from '../../protocol/options/schedule.ts';
+import type { RestoreTest, TestRecord } from '../catalogue/catalogue.ts';
+import { putTestRecord, readTestRecord } from '../catalogue/test-results.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Gap } from '../format/documents.ts';
 import type { Archive } from '../log/archive.ts';
-import { putTestRecord, type RestoreTest, readTestRecord, type TestRecord } from '../log/test-record.ts';
 import type { ArchiveVerification } from '../upkeep/scheduled-verification.ts';
 
 export interface VerificationOptions {

@@ -1,9 +1,9 @@
+import { enterListed } from '../catalogue/listing.ts';
 import { type ArchiveError, isDamage } from '../errors.ts';
 import { findAncestry } from '../restore/ancestry.ts';
 import { lastRestorable } from '../restore/restore-plan.ts';
 import { forReading } from '../store/unreadable-parts.ts';
 import { type ArchiveSurvey, surveyArchive } from '../upkeep/survey.ts';
-import { listThinned } from '../upkeep/thinned-list.ts';
 import type { VerifyOptions } from '../upkeep/verify.ts';
 import { Copier } from './copier.ts';
 import { checkCopiedArchive } from './copy-check.ts';
@@ -84,7 +84,7 @@ async function runCopier(
   try {
     await copier.copyAll().finally(async () => await copier.close());
     await copyMissingFulls(reporting, original, signal);
-    await listThinned(options.to, { signal });
+    await enterListed(options.to, signal);
   } catch (error) {
     if (!isDamage(error)) throw error;
     failure = error;

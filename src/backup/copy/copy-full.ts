@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { enterFull } from '../catalogue/stored-catalogue.ts';
 import { ArchiveError, isDamage } from '../errors.ts';
 import { encodeDocument, type FullDocument } from '../format/documents.ts';
 import { fullDataKey, fullKey } from '../format/object-keys.ts';
@@ -53,6 +54,7 @@ export async function copyFull(
     if (isThinned) await markThinned(to, original.epoch, name, signal);
     const options = { ifAbsent: true, signal };
     await unlessExists(to.store.put(fullKey(original.epoch, name), encodeDocument(document), options));
+    await enterFull(to, { name, document }, signal);
     return null;
   } catch (error) {
     if (!isDamage(error)) throw error;

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
  * The layout of an archive:
  *
  *     archive.json                                the archive's ID, owner and format
+ *     catalogue/<number>.json                     what the location should hold, its tests and its losses
  *     ends/<epoch>.json                           what watch.json said when a follower ended that epoch
  *     epochs/<epoch>/epoch.json                   the epoch's cluster ID and parent epoch (written once)
  *     epochs/<epoch>/log/<thousand>/<sequence>    the log segments, numbered consecutively
@@ -12,12 +13,9 @@ import { createHash } from 'node:crypto';
  *     epochs/<epoch>/fulls/<full>/full.json       the backup's metadata, which marks the backup as complete
  *     epochs/<epoch>/fulls/<full>/thinned         empty; marks a backup that is kept without the log after it
  *     life.json                                   the writer's latest sign of life
- *     old-tests.json                              the order and the results of the tests of thinned and pinned backups
  *     raft.json                                   how far a follower has seen etcd's Raft log come
  *     recoveries/<hash of the ID>.json            the report of a recovery
  *     retention/<version>.json                    the retention period, the rule for thinning and the pins
- *     tests.json                                  the results of the last test restores
- *     thinned.json                                the backups that the rule for thinning keeps
  *     tls/keys                                    the CAs' keys and the list of certificates, encrypted
  *     tls/keys-<hash>                             an earlier version that may be the last copy of a CA
  *     uninstall.json                              the last revisions of an uninstalled cluster, and when it stopped
@@ -28,12 +26,14 @@ import { createHash } from 'node:crypto';
 export const ARCHIVE_KEY = 'archive.json';
 export const LIFE_KEY = 'life.json';
 export const RAFT_KEY = 'raft.json';
+/** Only releases up to 0.9 write these three. */
 export const TESTS_KEY = 'tests.json';
 export const OLD_TESTS_KEY = 'old-tests.json';
 export const THINNED_LIST_KEY = 'thinned.json';
 export const TLS_KEY = 'tls/keys';
 export const UNINSTALL_KEY = 'uninstall.json';
 export const WATCH_KEY = 'watch.json';
+export const CATALOGUE_PREFIX = 'catalogue/';
 export const EPOCHS_PREFIX = 'epochs/';
 export const REPORTS_PREFIX = 'recoveries/';
 export const RETENTION_PREFIX = 'retention/';
@@ -52,6 +52,11 @@ export const fullsPrefix = (epoch: number): string => `${epochPrefix(epoch)}full
 export const fullDataKey = (epoch: number, full: string): string => `${fullsPrefix(epoch)}${full}/data`;
 export const fullKey = (epoch: number, full: string): string => `${fullsPrefix(epoch)}${full}/full.json`;
 export const thinnedKey = (epoch: number, full: string): string => `${fullsPrefix(epoch)}${full}/thinned`;
+
+export const catalogueKey = (number: number): string => `${CATALOGUE_PREFIX}${padded(number, 12)}.json`;
+/** Returns 0 for other keys. */
+export const catalogueNumberOf = (key: string): number =>
+  Number(/^catalogue\/(\d{12})\.json$/.exec(key)?.[1] ?? 0);
 
 export const retentionKey = (version: number): string => `${RETENTION_PREFIX}${padded(version, 8)}.json`;
 /** Returns 0 for other keys. */

@@ -8,6 +8,8 @@ import { openBackend } from '../backend/backend.ts';
 import { BackendError, hasUnknownFormat } from '../backend/backend-error.ts';
 import { BoltError } from '../bolt/bolt-error.ts';
 import type { ReadableFile } from '../bolt/file-port.ts';
+import { withoutFulls } from '../catalogue/catalogue.ts';
+import { enterFull, whileStruckOut } from '../catalogue/stored-catalogue.ts';
 import { ArchiveError, isDamage } from '../errors.ts';
 import { encodeDocument, type FullDocument, fullDocumentSchema } from '../format/documents.ts';
 import { fullDataKey, fullKey, fullName, fullOf, fullsPrefix, thinnedKey } from '../format/object-keys.ts';
@@ -168,14 +170,21 @@ export async function putFull(
   await store
     .put(fullKey(number, name), encodeDocument(document), { ifAbsent: true, signal })
     .catch((error: unknown) => (hasCode(error, 'full') ? discard(error) : Promise.reject(error)));
+
+  await enterFull(archive, { name, document }, signal);
   return { name, document };
 }
 
 /** Deletes a full backup (idempotent). `full.json` is deleted first so that a partial backup is never listed. */
 export async function dropFull(archive: Archive, full: Full, signal: AbortSignal): Promise<void> {
   const { epoch } = full.document;
-  await archive.store.remove(fullKey(epoch, full.name), signal);
-  await archive.store.remove(fullDataKey(epoch, full.name), signal);
+  const key = fullKey(epoch, full.name);
+  const remove = async (): Promise<void> => {
+    await archive.store.remove(key, signal);
+    await archive.store.remove(fullDataKey(epoch, full.name), signal);
+  };
+
+  await whileStruckOut(archive, (catalogue) => withoutFulls(catalogue, new Set([key])), remove, signal);
 }
 
 export async function markThinned(

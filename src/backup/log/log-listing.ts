@@ -20,7 +20,7 @@ import type { Archive, Epoch } from './archive.ts';
 /** Returns the first `count` loose segments from `first` on. */
 export async function loosePage(
   { store }: Archive,
-  { document: { epoch } }: Epoch,
+  { document: { epoch } }: Pick<Epoch, 'document'>,
   { first, count }: { readonly first: number; readonly count: number },
   signal: AbortSignal,
 ): Promise<readonly number[]> {
@@ -59,7 +59,7 @@ export async function* looseFrom(
 /** Yields the packs that hold `first` or a later segment. */
 export async function* packsFrom(
   { store }: Archive,
-  { document: { epoch } }: Epoch,
+  { document: { epoch } }: Pick<Epoch, 'document'>,
   first: number,
   signal: AbortSignal,
 ): AsyncGenerator<Pack, void, undefined> {
@@ -73,7 +73,7 @@ export async function* packsFrom(
 /** Returns the pack that holds `first`, otherwise the next one, or `null`. */
 export async function packFrom(
   archive: Archive,
-  epoch: Epoch,
+  epoch: Pick<Epoch, 'document'>,
   first: number,
   signal: AbortSignal,
 ): Promise<Pack | null> {
@@ -84,7 +84,7 @@ export async function packFrom(
 /** Returns `first` if that segment exists, otherwise the next one that does, or `null`. */
 export async function segmentFrom(
   archive: Archive,
-  epoch: Epoch,
+  epoch: Pick<Epoch, 'document'>,
   first: number,
   signal: AbortSignal,
 ): Promise<number | null> {

@@ -1,14 +1,10 @@
 import * as z from 'zod';
 import { command, sentences } from '../../base/message.ts';
 import { NO_THINNING } from '../../protocol/options/thinning.ts';
+import { readCatalogue } from '../catalogue/stored-catalogue.ts';
 import { ArchiveError, isDamage } from '../errors.ts';
 import { decodeDocument, encodeDocument, readDocument } from '../format/documents.ts';
-import {
-  RETENTION_PREFIX,
-  retentionKey,
-  retentionVersionOf,
-  THINNED_LIST_KEY,
-} from '../format/object-keys.ts';
+import { RETENTION_PREFIX, retentionKey, retentionVersionOf } from '../format/object-keys.ts';
 import { ArchiveStoreError, readWhole } from '../store/store-port.ts';
 import { damageOf } from '../store/unreadable-parts.ts';
 import { type Archive, reopenArchive } from './archive.ts';
@@ -82,19 +78,19 @@ export async function readRetention({ store }: Archive, signal: AbortSignal): Pr
   }
 }
 
-/** Backups are thinned and listed only where this document is stored, so they show that its absence is a loss (rule E7). */
+/** A thinned backup, or the catalogue, shows that the absence of this document is a loss (rule E7). */
 export async function assertNotLost(
-  { store }: Archive,
+  archive: Archive,
   { version }: StoredRetention,
   fulls: readonly Full[],
   signal: AbortSignal,
 ): Promise<void> {
   if (version > 0) return;
-  if (!fulls.some(({ isThinned }) => isThinned) && (await store.head(THINNED_LIST_KEY, signal)) === null)
+  if (!fulls.some(({ isThinned }) => isThinned) && !(await readCatalogue(archive, signal)).catalogue.keepsOld)
     return;
   throw new ArchiveError(
     'corrupt',
-    `nothing in ${store.place} is pruned, because it has thinned or pinned backups, but its rule and pins are missing`,
+    `nothing in ${archive.store.place} is pruned, because it has thinned or pinned backups, but its rule and pins are missing`,
     { hint: sentences`See what a new rule would delete: ${command('backup prune --keep-thinned RULE')}` },
   );
 }

@@ -19,7 +19,6 @@ import { findAncestry } from '../restore/ancestry.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import { allFulls, findFull } from '../restore/single-backup.ts';
 import { forReading } from '../store/unreadable-parts.ts';
-import { missingThinned } from './thinned-list.ts';
 
 const PINS_MAX = 100;
 
@@ -131,7 +130,6 @@ export async function checkRetention(
       object: `pin:${name}`,
       problem: `full backup ${full} of pin ${name} is missing`,
     }));
-    problems.push(...(await missingThinned(archive, stored, fulls, signal)));
     return { ...(version > 0 && { retention: { thinning, window, pins } }), problems };
   } catch (error) {
     if (!isDamage(error)) throw error;

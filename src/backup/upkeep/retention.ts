@@ -1,5 +1,9 @@
 import type { Clock } from '../../base/ports.ts';
 import { isThinning, type Thinning } from '../../protocol/options/thinning.ts';
+import { entryOf } from '../catalogue/catalogue.ts';
+import { enterListed } from '../catalogue/listing.ts';
+import { type Retained, withoutPruned } from '../catalogue/pruned.ts';
+import { unlessRefused, whileStruckOut } from '../catalogue/stored-catalogue.ts';
 import { readDocument } from '../format/documents.ts';
 import {
   epochKey,
@@ -30,7 +34,6 @@ import {
   whatToKeep,
 } from './retention-policy.ts';
 import { type AskedRetention, retentionInForce } from './stored-rule.ts';
-import { listThinned } from './thinned-list.ts';
 
 /** The objects to delete. The plan is shown to the operator as text or JSON. */
 export interface RemovalPlan {
@@ -51,6 +54,8 @@ export interface RemovalPlan {
   readonly wayBack: string | null;
   /** Why nothing may be deleted at present, or `null` if deletion is allowed. */
   readonly held: string | null;
+  /** For the catalogue, and not shown. Absent while `held` is set. */
+  readonly retained?: Retained;
 }
 export interface RemovedFull {
   readonly name: string;
@@ -145,6 +150,13 @@ export async function planRemovals(
     thinned: marks ? keeping.alone.filter((full) => !full.isThinned).map(toRemovedFull) : [],
     wayBack: keeping.wayBack?.name ?? null,
     held: null,
+    retained: {
+      starts: new Map([...keeping.starts].map(([epoch, start]) => [epoch, start && entryOf(start)])),
+      newestEpoch: epochs.at(-1)?.document.epoch ?? 0,
+      fulls: new Set([...keeping.fulls].map(({ name }) => name)),
+      thinning: policy.thinning,
+      keepsOld: marks && (isThinning(policy.thinning) || stored.pins.length > 0),
+    },
   };
 }
 
@@ -278,21 +290,30 @@ export async function removePlanned(
   plan: RemovalPlan,
   { onProgress, signal }: { readonly onProgress?: (removed: number) => void; readonly signal: AbortSignal },
 ): Promise<number> {
-  // First, so that a backup that is about to go is not missed. But a full disk must not stop the pruning.
-  const isListed = await listThinned(archive, { signal }).then(
-    () => true,
-    () => false,
-  );
-  let removed = 0;
-  for await (const keys of removalsOf(archive, plan, signal)) {
-    for await (const count of removeObjects(archive.store, keys, signal)) {
-      removed += count;
-      onProgress?.(removed);
+  const { fulls, logs, retained } = plan;
+  if (retained === undefined) return 0;
+
+  const remove = async (): Promise<number> => {
+    let removed = 0;
+    for await (const keys of removalsOf(archive, plan, signal)) {
+      for await (const count of removeObjects(archive.store, keys, signal)) {
+        removed += count;
+        onProgress?.(removed);
+      }
     }
-  }
+    return removed;
+  };
+  const removed = await whileStruckOut(
+    archive,
+    (catalogue) => withoutPruned(catalogue, { fulls, logs, retained }),
+    remove,
+    signal,
+  );
+
   // Last, because a full disk takes no mark.
   for (const { epoch, name } of plan.thinned) await markThinned(archive, epoch, name, signal);
-  if (!isListed) await listThinned(archive, { signal });
+  // A location that no service keeps has no other listing.
+  await enterListed(archive, signal).catch(unlessRefused);
   return removed;
 }
 

@@ -1,3 +1,4 @@
+import { checkCatalogue } from '../catalogue/listing.ts';
 import { isDamage } from '../errors.ts';
 import { isFollowed, isUncheckedGap } from '../follow/follower-names.ts';
 import type { EpochDocument, Gap } from '../format/documents.ts';
@@ -10,7 +11,6 @@ import { findAncestry, withAllFulls } from '../restore/ancestry.ts';
 import { type OlderLog, withoutLosses } from '../restore/losses.ts';
 import { rangesIn } from '../restore/restore-plan.ts';
 import { otherUnread } from '../store/unreadable-parts.ts';
-import { failedOldTests } from './old-tests.ts';
 import { type CheckedRetention, checkRetention } from './pins.ts';
 
 /** An overview of an archive for text or JSON output. Building the overview does not read entire logs. */
@@ -71,8 +71,24 @@ export interface Problem {
   readonly problem: string;
 }
 
-/** Summarizes an archive from its metadata. Damage in one epoch does not hide the others. */
+/** Summarizes an archive from its metadata, and names what its catalogue misses. */
 export async function surveyArchive(
+  archive: Archive,
+  signal: AbortSignal,
+  older: OlderLog = [],
+): Promise<ArchiveSurvey> {
+  const survey = await surveyObjects(archive, signal, older);
+  const holdings = {
+    fulls: survey.epochs.flatMap(({ fulls }) => fulls),
+    damaged: survey.epochs.flatMap(({ damaged }) => damaged.map(({ name }) => name)),
+    pins: survey.retention?.pins ?? [],
+  };
+
+  return { ...survey, damaged: [...survey.damaged, ...(await checkCatalogue(archive, holdings, signal))] };
+}
+
+/** Summarizes what is there. Damage in one epoch does not hide the others. */
+export async function surveyObjects(
   archive: Archive,
   signal: AbortSignal,
   older: OlderLog = [],
@@ -101,7 +117,6 @@ export async function surveyArchive(
   }
   const fulls = epochs.flatMap((epoch) => epoch.fulls);
   const { problems: ofRetention, ...retention } = await checkRetention(archive, fulls, signal);
-  const failed = await failedOldTests(archive, fulls, retention.retention?.pins ?? [], signal);
   const { store, id: archiveId, owner } = archive;
   const named = [...problems, ...epochs.flatMap(({ damaged, holes }) => [...damaged, ...holes])];
   return {
@@ -109,7 +124,7 @@ export async function surveyArchive(
     archiveId,
     owner,
     epochs,
-    damaged: [...problems, ...otherUnread(store, named), ...ofRetention, ...failed],
+    damaged: [...problems, ...otherUnread(store, named), ...ofRetention],
     ...retention,
   };
 }

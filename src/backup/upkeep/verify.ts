@@ -1,5 +1,6 @@
 import { describeError } from '../../base/errors.ts';
 import { earlierOf } from '../backend/revision-key.ts';
+import { checkCatalogue } from '../catalogue/listing.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Gap } from '../format/documents.ts';
 import { ARCHIVE_KEY, epochKey, fullKey, logPrefix } from '../format/object-keys.ts';
@@ -95,7 +96,13 @@ export async function verifyArchive(archive: Archive, options: VerifyOptions): P
   verifier.addProblems(await Array.fromAsync(findMissing(archive, epochs, signal)));
   verifier.addProblems(await Array.fromAsync(findLostForks(archive, epochs, signal)));
   verifier.addProblems((await readReports(archive, signal)).damaged);
-  verifier.addProblems((await checkRetention(archive, verifier.fulls, signal)).problems);
+
+  const { retention, problems } = await checkRetention(archive, verifier.fulls, signal);
+  verifier.addProblems(problems);
+  verifier.addProblems(
+    await checkCatalogue(archive, { fulls: verifier.fulls, pins: retention?.pins ?? [] }, signal),
+  );
+
   verifier.addProblems(otherUnread(archive.store, verifier.problems));
   const { place } = archive.store;
   if (epochs.sound.length > 0) await verifier.verifyNewestRevision();

@@ -1,11 +1,11 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { describePeriod } from '../../assessment/retention-status.ts';
+import { forgetLosses } from '../../backup/catalogue/listing.ts';
 import { changeRetention, type Retention, readRetention } from '../../backup/log/stored-retention.ts';
 import { timeText } from '../../backup/restore/restore-target.ts';
 import { planRemovals, type RemovalPlan, removePlanned } from '../../backup/upkeep/retention.ts';
 import { longestOf, type RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
 import { type RetentionInForce, retentionInForce } from '../../backup/upkeep/stored-rule.ts';
-import { listThinned } from '../../backup/upkeep/thinned-list.ts';
 import { formatDuration, HOUR_MS, parseDurationMs } from '../../base/duration.ts';
 import { hasCode } from '../../base/errors.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
@@ -60,7 +60,7 @@ export function registerPrune(command: Command): void {
       'Replace the archive’s rule for older backups, such as daily=60,weekly=26,monthly=12, or none',
       parserOf(thinningKind),
     )
-    .option('--forget-missing', 'With --yes: stop reporting the thinned backups that are missing now')
+    .option('--forget-missing', 'With --yes: stop reporting the backups that are missing now')
     .option('--yes', 'Delete the backups; this cannot be undone')
     .addHelpText(
       'after',
@@ -108,7 +108,7 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
     if (stored.pins.length > 0)
       process.stdout.write(`${countOf(stored.pins.length, 'pin')} will be obeyed\n`);
     if (flags.forgetMissing)
-      process.stdout.write(`missing thinned backups ${yes ? 'are' : 'would be, with --yes,'} forgotten\n`);
+      process.stdout.write(`missing backups ${yes ? 'are' : 'would be, with --yes,'} forgotten\n`);
     process.stdout.write(renderPlan(plan, periodOf(plan, window.keepMs, atMs), yes));
   }
   const progress = progressOn(process.stderr, { isWanted: !isJson });
@@ -129,9 +129,9 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
       progress.end(),
     );
     if (!isStored) await store();
-    if (flags.forgetMissing) await listThinned(archive, { forgetsMissing: true, signal: never });
+    if (flags.forgetMissing) await forgetLosses(archive, never);
   }
-  if (isJson) process.stdout.write(`${prettyJson({ ...plan, removedObjects })}\n`);
+  if (isJson) process.stdout.write(`${prettyJson({ ...plan, retained: undefined, removedObjects })}\n`);
   else if (yes) process.stdout.write(`${countOf(removedObjects, 'object')} deleted\n`);
 }
 

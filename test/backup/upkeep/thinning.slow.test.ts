@@ -2,14 +2,16 @@ import { describe, expect, test } from 'vitest';
 import type { Place } from '../../../src/archiving/places.ts';
 import { openBackend } from '../../../src/backup/backend/backend.ts';
 import { databaseIn } from '../../../src/backup/backend/snapshot-file.ts';
+import { forgetLosses } from '../../../src/backup/catalogue/listing.ts';
+import { testOldBackups } from '../../../src/backup/catalogue/test-results.ts';
 import { Copier } from '../../../src/backup/copy/copier.ts';
 import { openCopy } from '../../../src/backup/copy/open-copy.ts';
 import { encodeDocument } from '../../../src/backup/format/documents.ts';
 import {
+  CATALOGUE_PREFIX,
   fullDataKey,
   fullKey,
   retentionKey,
-  THINNED_LIST_KEY,
 } from '../../../src/backup/format/object-keys.ts';
 import type { Archive } from '../../../src/backup/log/archive.ts';
 import { changeRetention, readRetention } from '../../../src/backup/log/stored-retention.ts';
@@ -18,12 +20,10 @@ import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import { parseTarget } from '../../../src/backup/restore/restore-target.ts';
 import { allFulls } from '../../../src/backup/restore/single-backup.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
-import { testOldBackups } from '../../../src/backup/upkeep/old-tests.ts';
 import { pinBackup, unpinBackup, writesAfter } from '../../../src/backup/upkeep/pins.ts';
 import { planRemovals, removePlanned } from '../../../src/backup/upkeep/retention.ts';
 import { storeRule } from '../../../src/backup/upkeep/stored-rule.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
-import { listThinned } from '../../../src/backup/upkeep/thinned-list.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
 import { DAY_MS, YEAR_MS } from '../../../src/base/duration.ts';
 import { placeWith } from '../../../src/framework/archiving/restore-place.ts';
@@ -384,7 +384,7 @@ describe('a backup that the rule keeps', () => {
     const { problems } = await verifyArchive(archive, { signal: never });
     expect(problems.map(({ problem }) => problem)).toEqual(dates.map(missing));
     await prune(archive, { forgetsMissing: true });
-    await listThinned(archive, { forgetsMissing: true, signal: never });
+    await forgetLosses(archive, never);
     expect(await problemsIn(archive)).toEqual([]);
   });
 
@@ -394,14 +394,16 @@ describe('a backup that the rule keeps', () => {
     expect(await problemsIn(archive)).toEqual([missing('2027-01-09')]);
     const epoch = (await listEpochs(archive, never)).at(-1) ?? expect.fail('no epoch');
     await fullAt({ archive, epoch }, Number(on('2027-01-15').revision), NOW_MS + DAY_MS);
+    await prune(archive, {}, NOW_MS + DAY_MS);
     await storeRule(archive, { ...WINDOW, thinning: { ...NO_THINNING, daily: 60 } }, never);
     expect(await problemsIn(archive)).toEqual([]);
   });
 
-  test('is in a list whose damage is reported, and mended by the next pruning', async () => {
+  test('is in a catalogue whose damage is reported, and mended by the next pruning', async () => {
     const { archive, objects } = await thinned();
-    objects.set(THINNED_LIST_KEY, Buffer.from('{}'));
-    expect(await problemsIn(archive)).toEqual([expect.stringContaining(THINNED_LIST_KEY)]);
+    for (const key of objects.keys())
+      if (key.startsWith(CATALOGUE_PREFIX)) objects.set(key, Buffer.from('{}'));
+    expect(await problemsIn(archive)).toEqual([expect.stringContaining(CATALOGUE_PREFIX)]);
     await prune(archive);
     expect(await problemsIn(archive)).toEqual([]);
   });

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import type { PlaceAccess } from '../../../src/archiving/archive-access.ts';
 import { archiveWarningsOf } from '../../../src/archiving/archive-warnings.ts';
+import { testOldBackups } from '../../../src/backup/catalogue/test-results.ts';
 import { openArchive } from '../../../src/backup/log/archive.ts';
 import { createTurns, serialStore } from '../../../src/backup/store/serial-store.ts';
 import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
-import { testOldBackups } from '../../../src/backup/upkeep/old-tests.ts';
 import { pinBackup } from '../../../src/backup/upkeep/pins.ts';
 import { scheduleOf } from '../../../src/protocol/options/schedule.ts';
 import { bestPlace } from '../../../src/reconcile/places/best-place.ts';

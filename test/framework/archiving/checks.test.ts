@@ -2,10 +2,9 @@ import { expect, test } from 'vitest';
 import type { ArchiveAccess } from '../../../src/archiving/archive-access.ts';
 import { archiveWarningsOf } from '../../../src/archiving/archive-warnings.ts';
 import { lastTestOf } from '../../../src/assessment/archive-status.ts';
-import { TESTS_KEY } from '../../../src/backup/format/object-keys.ts';
+import { CATALOGUE_PREFIX } from '../../../src/backup/format/object-keys.ts';
 import { ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
 import { scheduleOf } from '../../../src/protocol/options/schedule.ts';
-import { never } from '../../backup/sample-log.ts';
 import { FORMED, world } from './archiving-world.ts';
 
 /* From the archive's contents and the results of test restores to the warnings, across restarts of the scheduler. */
@@ -134,7 +133,8 @@ test('a test that no scheduler was there to run is overdue, and is made up for',
 
 test('damaged results are not trusted, and a test replaces them', async () => {
   const { clock, store, codes, restart } = await startWorld();
-  await store.put(TESTS_KEY, Buffer.from('{'), { ifAbsent: false, signal: never });
+  for (const key of store.objects.keys())
+    if (key.startsWith(CATALOGUE_PREFIX)) store.objects.set(key, Buffer.from('{'));
   await restart();
   expect(codes()).toEqual(['archive-untested']);
   await clock.advance(2 * MINUTE_MS);
@@ -170,7 +170,7 @@ test('the loss of the only full backup is reported, although a new one is taken'
   expect(codes()).toEqual(['archive-damaged']);
   expect(view().lastSurvey).toMatchObject({
     reachesPresent: true,
-    damage: [expect.stringContaining(`the full backup ${lost} was missing`)],
+    damage: [expect.stringMatching(`full backup ${lost} of .* is missing`)],
   });
 });
 
