@@ -32,7 +32,6 @@ const LINES: Values = {
   'backup list': '',
   'backup show': 'name',
   'backup verify': '',
-  'backup synthesize': '',
   'backup pin': 'name latest',
   'backup unpin': 'name',
   'backup prune': '',

@@ -27,7 +27,7 @@ export async function renderCommandReference(): Promise<string> {
   const shared = sharedRows(commands);
   const groups = [...new Set(COMMANDS.map(({ name }) => groupOf(name)))];
   const overview = groups.flatMap((group) => {
-    const inGroup = program.commands.filter((command) => groupOf(command.name()) === group);
+    const inGroup = subcommandsOf(program).filter((command) => groupOf(command.name()) === group);
     return table(
       group.replace(':', '').replace(/^./, (first) => first.toLowerCase()),
       inGroup.map(commandRow),
