@@ -1,16 +1,16 @@
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
 import { readEncryptionConfig } from '../../runtime/history/encryption-config.ts';
-import type { FoundScope } from '../../undo/history/history.ts';
-import type { PastKeys } from '../../undo/history/keys-at.ts';
+import type { GivenScope } from '../../undo/history/history.ts';
 import { decodeObject } from '../../undo/kubernetes/decode.ts';
 import type { Decryption } from '../../undo/kubernetes/decryption.ts';
 import { type JsonObject, objectsAt } from '../../undo/kubernetes/exact-json.ts';
 import { isMadeByCluster, removeAssigned } from '../../undo/kubernetes/export.ts';
 import { objectKeyOf } from '../../undo/kubernetes/keys.ts';
 import { keyText } from '../../undo/kubernetes/names.ts';
-import type { ObjectFlags } from './history-flags.ts';
+import type { GetFlags, ObjectFlags, ObjectFormatName } from './history-flags.ts';
 import { OBJECT_FORMAT, type ObjectFormat } from './object-formats.ts';
+import { remarkOnAbsent, type SelectedKeys, withSelectedKeys } from './selected-keys.ts';
 import { printAll, remark } from './stream-output.ts';
 
 /* `backup get -o`. Whatever is missing from the output is named on stderr. */
@@ -18,28 +18,30 @@ import { printAll, remark } from './stream-output.ts';
 /** More than this many objects with a problem are only counted. */
 const NAMED_MAX = 20;
 
-export type ObjectPrinter = (keys: PastKeys, found: FoundScope) => Promise<void>;
-
-/** Reads the encryption configuration at once, so that a mistake in it does not show only after a long read. */
-export async function objectPrinter(flags: ObjectFlags): Promise<ObjectPrinter> {
+export async function printObjects(
+  given: GivenScope,
+  name: ObjectFormatName,
+  flags: GetFlags,
+): Promise<void> {
+  // A mistake in this file should not show only after a long read.
   const file = flags.encryptionProviderConfig;
   const decryption = file === undefined ? null : await readEncryptionConfig(file);
-  const format = OBJECT_FORMAT[flags.output ?? 'yaml'];
 
-  return async (keys, found) => {
-    const { scope } = found;
-    const isSingle =
-      keys.count <= 1 && (scope.kind === 'key' || (scope.kind === 'object' && scope.names.length === 1));
+  await withSelectedKeys(given, flags, async (selected) => {
+    const { keys, scope, point } = selected;
+    const namesOne = scope.kind === 'key' || (scope.kind === 'object' && scope.names.length === 1);
+    const print = namesOne && keys.count <= 1 ? singleIn : listIn;
 
-    const objects = shown(decoded(keys, found, decryption), flags);
-    const parts = flags.export === true ? exported(objects, keys, found) : objects;
-    await printAll(isSingle ? singleIn(format, parts) : listIn(format, parts));
-  };
+    const objects = shown(decoded(selected, decryption), flags);
+    await printAll(print(OBJECT_FORMAT[name], flags.export === true ? exported(objects, selected) : objects));
+
+    if (scope.kind !== 'object' && keys.count === 0) remark(`Nothing matches at ${point}.`);
+    if ((await remarkOnAbsent(selected)) || (namesOne && keys.count === 0)) process.exitCode = 1;
+  });
 }
 
 async function* decoded(
-  keys: PastKeys,
-  { etcdPrefixes }: FoundScope,
+  { keys, etcdPrefixes }: SelectedKeys,
   decryption: Decryption | null,
 ): AsyncGenerator<JsonObject> {
   let problems = 0;
@@ -84,8 +86,7 @@ async function* shown(objects: AsyncIterable<JsonObject>, flags: ObjectFlags): A
 
 async function* exported(
   objects: AsyncIterable<JsonObject>,
-  keys: PastKeys,
-  { scope, etcdPrefixes }: FoundScope,
+  { keys, scope, etcdPrefixes }: SelectedKeys,
 ): AsyncGenerator<JsonObject> {
   // Objects of several namespaces would replace each other in one.
   const namespaces = new Set<string | null | undefined>();

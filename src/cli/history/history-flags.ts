@@ -26,8 +26,9 @@ export interface FormatFlags extends Pick<HistoryFlags, 'json' | 'values'> {
   readonly hex?: true;
 }
 export const OBJECT_FORMATS = ['yaml', 'json'] as const;
+export type ObjectFormatName = (typeof OBJECT_FORMATS)[number];
 export interface ObjectFlags {
-  readonly output?: (typeof OBJECT_FORMATS)[number];
+  readonly output?: ObjectFormatName;
   readonly export?: true;
   readonly showManagedFields?: true;
   readonly encryptionProviderConfig?: string;

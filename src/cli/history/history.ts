@@ -18,6 +18,7 @@ import {
   type GetFlags,
   type HistoryFlags,
   type LogFlags,
+  OBJECT_FORMATS,
   type UndoFlags,
 } from './history-flags.ts';
 
@@ -43,12 +44,13 @@ export function registerHistory(backup: Command): void {
     });
   registerUndo(addSnapshot(addWorkDir(addScope(backup.command('undo')))));
   const get = addSnapshot(addWorkDir(addScope(backup.command('get'))))
-    .description('Print keys as they were at some moment, as etcdctl get does')
+    .description('Print keys or Kubernetes objects as they were at some moment, as etcdctl or kubectl does')
     .option('--at <moment>', MOMENT, parseMoment, 'head');
-  addKeyFormats(get).action(async (key: Buffer | undefined, flags: GetFlags) => {
+  addObjectFormats(addKeyFormats(get)).action(async (key: Buffer | undefined, flags: GetFlags) => {
     const scope =
       scopeOf(get, key, flags) ?? get.error('error: specify a key, --prefix, --namespace or --object');
-    await (await import('./get.ts')).printKeys(scope, flags);
+    if (flags.output === undefined) await (await import('./get.ts')).printKeys(scope, flags);
+    else await (await import('./get-objects.ts')).printObjects(scope, flags.output, flags);
   });
   const diff = backup
     .command('diff')
@@ -84,6 +86,30 @@ export function addKeyFormats(command: Command): Command {
       if (command.opts<FormatFlags>().writeOut === 'protobuf' && process.stdout.isTTY)
         command.error('error: --write-out protobuf is binary. Redirect the output to a file or a program');
     });
+}
+
+/** Adds the options of `ObjectFlags`. */
+function addObjectFormats(command: Command): Command {
+  const options = [
+    new Option('-o, --output <format>', 'Print whole objects, with the data of Secrets').choices(
+      OBJECT_FORMATS,
+    ),
+    new Option('--export', 'Print them for kubectl apply in another namespace or cluster'),
+    new Option('--show-managed-fields', 'Keep the managedFields').conflicts('export'),
+    decryptionOption(),
+  ];
+
+  return addGroup(command, 'Printing Kubernetes objects:', () => {
+    for (const option of options) {
+      option.conflicts(['json', 'writeOut', 'hex', 'printValueOnly']);
+      command.addOption(option.long === '--output' ? option : option.implies({ output: 'yaml' }));
+    }
+  });
+}
+
+function decryptionOption(): Option {
+  const about = 'The file with kube-apiserver’s keys, to show the objects that it has encrypted';
+  return new Option('--encryption-provider-config <file>', about).argParser(parsePath);
 }
 
 function registerUndo(undo: Command): void {
@@ -166,7 +192,7 @@ function addSelectors(command: Command): void {
   command
     .option('--prefix [prefix]', 'Select the keys that start with this, or with <key>', parseKey)
     .addOption(
-      new Option('--namespace <name>', 'Select a Kubernetes namespace and its objects')
+      new Option('-n, --namespace <name>', 'Select a Kubernetes namespace and its objects')
         .argParser(parseNamespace)
         .conflicts('prefix'),
     )

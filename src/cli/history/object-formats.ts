@@ -1,7 +1,7 @@
 import { Document, Scalar, visit } from 'yaml';
 import { printable, printableJson } from '../../base/printable-text.ts';
 import { type JsonObject, jsonText } from '../../undo/kubernetes/exact-json.ts';
-import type { OBJECT_FORMATS } from './history-flags.ts';
+import type { ObjectFormatName } from './history-flags.ts';
 
 /** One of kubectl's formats. A list is printed in parts, so that it may have any length. */
 export interface ObjectFormat {
@@ -45,7 +45,7 @@ function yaml(value: JsonObject | readonly JsonObject[]): string {
   return printableJson(text.replaceAll(/[\u{10000}-\u{10FFFF}]/gu, escapeAstral));
 }
 
-export const OBJECT_FORMAT: Readonly<Record<(typeof OBJECT_FORMATS)[number], ObjectFormat>> = {
+export const OBJECT_FORMAT: Readonly<Record<ObjectFormatName, ObjectFormat>> = {
   json: {
     single: (object) => `${json(object)}\n`,
     head: '{\n    "apiVersion": "v1",\n    "items": [',
