@@ -1,4 +1,3 @@
-import { VARIABLE_OF_2019 } from '../../src/protocol/options/option-spec.ts';
 import { type OptionKey, optionSpec, variableOf } from '../../src/protocol/options/options.ts';
 import { FINGERPRINT_VARIABLE, FORMER_PATH_VARIABLE } from '../../src/protocol/options/package-app.ts';
 import { unless, value, valueOr, when } from './mustache-tags.ts';
@@ -14,17 +13,6 @@ export const SECRETS_DIRECTORY = 'scheduler.secrets_directory';
 
 /** DC/OS Enterprise puts its CA certificates at this path in every sandbox. */
 const DCOS_CA_BUNDLE = '.ssl/ca-bundle.crt';
-
-/**
- * The scheduler converts the values of revision 2, such as a disk of 100 MiB or the log level TRACE, only if they
- * arrive in the variables of that revision.
- */
-const LEGACY_VARIABLES: Partial<Readonly<Record<OptionKey, string>>> = {
-  size: VARIABLE_OF_2019,
-  diskMb: 'NODE_DISK',
-  logLevel: 'FRAMEWORK_LOG_LEVEL',
-  updateStrategy: 'UPDATE_STRATEGY',
-};
 
 /** The options that depend on more than one package key. */
 const COMBINED_VALUES: Partial<Readonly<Record<OptionKey, string>>> = {
@@ -47,7 +35,7 @@ export function environmentLines(): readonly string[] {
   return [
     ...OFFERED_OPTIONS.map(({ option, key, secret }) =>
       line(
-        LEGACY_VARIABLES[option] ?? variableOf(optionSpec(option).name),
+        variableOf(optionSpec(option).name),
         COMBINED_VALUES[option] ?? (secret === undefined ? setting(key) : secretPath(key)),
       ),
     ),

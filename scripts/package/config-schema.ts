@@ -1,6 +1,5 @@
 import { DEFAULT_KEEP } from '../../src/protocol/options/archive-options.ts';
 import { neededDiskMb } from '../../src/protocol/options/disk-and-memory.ts';
-import { findOption } from '../../src/protocol/options/option-names.ts';
 import { DEFAULT_UNREACHABLE_MS } from '../../src/protocol/options/recovery-options.ts';
 import { SCHEMES } from '../../src/protocol/stores/store-kinds.ts';
 import { SCHEDULER_MEM_MB } from './app-properties.ts';
@@ -89,10 +88,8 @@ function atMostOne(keys: readonly string[]): readonly JsonSchema[] {
 
 function diskRule(key: string): JsonSchema {
   const minMb = neededDiskMb(null);
-  const oldDefault = findOption('file', key)?.alias?.unfitDefault;
-  const exception = oldDefault === undefined ? {} : { not: { enum: [Number(oldDefault)] } };
   return forbid(`Raise ${key} to at least ${minMb} MiB to make room for the write-ahead log.`, {
-    allOf: [has(key, { maximum: minMb - 1, ...exception }), { not: isChanged('node.wal_disk') }],
+    allOf: [has(key, { maximum: minMb - 1 }), { not: isChanged('node.wal_disk') }],
   });
 }
 

@@ -1,9 +1,8 @@
-import { findRetired } from '../../src/protocol/options/option-names.ts';
 import { SCHEDULER_MEM_MB } from './app-properties.ts';
 import type { Properties, Property, Scalar } from './json-schema.ts';
 
 /*
- * The keys of revisions 0 to 2 that this revision renames or retires. None of them has a default, so the template can
+ * The keys of revisions 0 and 1 that this revision renames or retires. None of them has a default, so the template can
  * tell whether the user has set one.
  */
 
@@ -52,19 +51,6 @@ export function renamedTo(key: string): RenamedKey | undefined {
 }
 
 export const RETIRED_PROPERTIES: Properties = {
-  ...onlyOldDefault(
-    'service.virtual_network_enabled',
-    'boolean',
-    false,
-    'Virtual networks are not supported: members always use host networking.',
-  ),
-  ...withoutEffect('service.virtual_network_name', 'string'),
-  ...withoutEffect('service.virtual_network_plugin_labels', 'string'),
-  ...withoutEffect('service.deploy_strategy', 'string'),
-  ...onlyOldDefault('etcd.tls_enabled', 'boolean', false, 'Use service.tls instead.'),
-  ...withoutEffect('archive.format', 'integer'),
-  ...withoutEffect('etcd.use_auto_tls', 'boolean'),
-  ...withoutEffect('etcd.initial_cluster_token', 'string'),
   'etcd.mem': {
     description: `Obsolete. Values up to ${SCHEDULER_MEM_MB} are accepted and have no effect. Use scheduler.mem instead.`,
     type: 'number',
@@ -87,10 +73,4 @@ export const RETIRED_PROPERTIES: Properties = {
 function onlyOldDefault(key: string, type: Property['type'], value: Scalar, reason: string): Properties {
   const description = `Obsolete. Only the old default, ${value}, is accepted, and it has no effect. ${reason}`;
   return { [key]: { description, type, enum: [value, reason] } };
-}
-
-function withoutEffect(key: string, type: Property['type']): Properties {
-  const retired = findRetired('file', key);
-  if (retired === null) throw new Error(`${key} is missing from retired-options.ts`);
-  return { [key]: { description: `Obsolete. It has no effect, because ${retired.why}.`, type } };
 }

@@ -106,13 +106,7 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
     key: 'service.log_level',
     property: { enum: ['OFF', 'FATAL', 'ERROR', 'WARN', 'INFO', 'DEBUG', 'TRACE', 'ALL'] },
   },
-  updateStrategy: {
-    key: 'service.update_strategy',
-    property: {
-      description: `${OPTIONS.updateStrategy.about} The old value \`parallel\` means \`serial\`.`,
-      enum: [...(OPTIONS.updateStrategy.kind.schema.enum ?? []), 'parallel'],
-    },
-  },
+  updateStrategy: { key: 'service.update_strategy' },
   updateStepTimeoutMs: { key: 'service.update_step_timeout_seconds' },
   bootstrap: { key: 'service.bootstrap' },
   bootstrapWindowMs: { key: 'service.bootstrap_window_seconds' },

@@ -131,8 +131,7 @@ function metadata(): object {
         'run etcd-mesos start.',
       'Each member needs an agent with room for node.cpus, node.mem and node.disk. ' +
         'Each scheduler needs another 0.5 CPUs and 1 GiB of memory.',
-      'The older etcd.tls_enabled and service.virtual_network_enabled ' +
-        'must not be true. Use scheduler.mem instead of etcd.mem, and scheduler.webui_url instead of ' +
+      'Use scheduler.mem instead of etcd.mem, and scheduler.webui_url instead of ' +
         'etcd.admin-port and etcd.dns-suffix. To list the valid options, run: dcos package describe etcd --config',
       NEEDS_SECRET_STORE,
       'The dcos etcd command exists only for Linux. On macOS and Windows, install with --app.',

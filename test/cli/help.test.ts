@@ -84,9 +84,9 @@ describe('the layout', () => {
     expect(lists.find(([first]) => first?.startsWith('-'))).toEqual(expect.arrayContaining([...usual]));
   });
 
-  test('of scheduler lists each of its options once', () => {
+  test('of scheduler lists each of its options once, but the hidden ones', () => {
     const listed = [...groupsIn(helpFor('scheduler')).values()].flat();
-    const names = OPTION_KEYS.map((key) => `--${optionSpec(key).name}`);
+    const names = OPTION_KEYS.map(optionSpec).flatMap(({ name, isHidden }) => (isHidden ? [] : `--${name}`));
     expect(listed.toSorted()).toEqual([...names, '--config', '-h,'].toSorted());
   });
 });

@@ -23,13 +23,3 @@ export const EXAMPLE_OF_2015 = {
     'mem-limit': 2048,
   },
 };
-
-/** The examples that both dcos/examples (etcd/1.11) and MaibornWolff/dcos-etcd give for revision 2. */
-export const EXAMPLES_OF_2019 = {
-  lowLoad: { node: { cpus: 0.5 } },
-  autoTls: { etcd: { tls_enabled: true, use_auto_tls: true } },
-  enterprise: {
-    service: { service_account_secret: 'etcd/principal', service_account: 'etcd-principal' },
-    etcd: { tls_enabled: true },
-  },
-};

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { nested, renderApp, schedulerOptions } from './cosmos.ts';
-import { EXAMPLES_OF_2019, oldDefaults } from './old-options.ts';
+import { oldDefaults } from './old-options.ts';
 
 test.for([0, 1])(
   'the defaults of revision %i map, and the scheduler gets enough memory',
@@ -13,19 +13,6 @@ test.for([0, 1])(
     });
   },
 );
-
-test('the defaults of revision 2 map, and the members get enough disk', (context) => {
-  expect(schedulerOptions(oldDefaults(context, 2))).toMatchObject({
-    user: 'root',
-    memMb: 256,
-    diskMb: 6656,
-    clientPort: 2379,
-    peerPort: 2380,
-    snapshotCount: 100_000,
-    serviceAccount: null,
-    masterCaFile: null,
-  });
-});
 
 test.for([
   ['etcd.framework-name', 'old', { frameworkName: 'old' }],
@@ -41,7 +28,6 @@ test.for([
   ['mesos.master', 'a:5050,b:5050', { masterUrls: ['http://a:5050', 'http://b:5050'] }],
   ['service.log_level', 'OFF', { logLevel: 'silent' }],
   ['service.log_level', 'TRACE', { logLevel: 'debug' }],
-  ['service.update_strategy', 'parallel', { updateStrategy: 'serial' }],
   ['node.disk_type', 'MOUNT', { diskType: 'mount' }],
   ['node.placement_constraint', '', { placement: [] }],
   ['etcd.heartbeat_interval', 50, { heartbeatIntervalMs: 50 }],
@@ -54,14 +40,18 @@ test.for([256, 512, 1024])('etcd.mem: %i is covered by the default memory of the
   expect(renderApp({ etcd: { mem } }).mem).toBe(1024);
 });
 
+test('the app sets no variable of the 2019 package', () => {
+  expect(JSON.stringify(renderApp({}))).not.toMatch(/"(NODE_\w+|FRAMEWORK_LOG_LEVEL|UPDATE_STRATEGY)"/);
+});
+
 test('etcd.framework-name produces the same app as service.name', () => {
   expect(renderApp({ etcd: { 'framework-name': 'old' } })).toEqual(renderApp({ service: { name: 'old' } }));
 });
 
 test.for([
-  [EXAMPLES_OF_2019.autoTls, 'etcd.tls_enabled is true. Use service.tls instead'],
-  [EXAMPLES_OF_2019.enterprise, 'Use service.tls instead'],
-  [{ service: { virtual_network_enabled: true } }, 'members always use host networking'],
+  [{ etcd: { tls_enabled: true } }, 'unknown option etcd.tls_enabled'],
+  [{ service: { update_strategy: 'parallel' } }, 'must be one of'],
+  [{ node: { disk: 100 } }, 'Raise node.disk'],
   [{ etcd: { mem: 1025 } }, 'Use scheduler.mem'],
   [{ etcd: { 'admin-port': '8080' } }, 'Marathon chooses the port'],
   [{ etcd: { 'dns-suffix': '.example' } }, 'Use scheduler.webui_url'],

@@ -6,7 +6,9 @@ import { WrappedHelp } from './wrapped-help.ts';
 /** Turns rows of an option table into Commander's options, group by group. They parse nothing yet. */
 export function createOptions(specs: readonly OptionSpec<unknown>[]): Option[] {
   return Object.entries(OPTION_HEADINGS).flatMap(([group, heading]) =>
-    specs.filter((spec) => spec.group === group).map((spec) => createOption(spec).helpGroup(heading)),
+    specs
+      .filter((spec) => spec.group === group && !spec.isHidden)
+      .map((spec) => createOption(spec).helpGroup(heading)),
   );
 }
 

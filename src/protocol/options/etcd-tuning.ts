@@ -2,7 +2,7 @@ import { SECOND_MS } from '../../base/duration.ts';
 import { dailyWindowKind } from './daily-window.ts';
 import { etcdFlagsKind } from './etcd-flags.ts';
 import { durationKind, integerKind, sizeKind } from './option-kinds.ts';
-import { key, option, variable2019 } from './option-spec.ts';
+import { option } from './option-spec.ts';
 
 /** The options that members pass to etcd. Each has the name of etcd's flag. */
 export const ETCD_SETTINGS = {
@@ -13,10 +13,6 @@ export const ETCD_SETTINGS = {
     initial: 100,
     about: 'Interval between leader heartbeats. Set it to about the longest round-trip time between members.',
     changes: 'update',
-    aliases: [
-      variable2019('HEARTBEAT_INTERVAL', 'milliseconds'),
-      key('etcd.heartbeat_interval', 'milliseconds'),
-    ],
   }),
   electionTimeoutMs: option({
     name: 'election-timeout',
@@ -26,7 +22,6 @@ export const ETCD_SETTINGS = {
     about:
       'Time without a heartbeat before a member starts an election. Must be at least 5 heartbeat intervals.',
     changes: 'update',
-    aliases: [variable2019('ELECTION_TIMEOUT', 'milliseconds'), key('etcd.election_timeout', 'milliseconds')],
   }),
   snapshotCount: option({
     name: 'snapshot-count',
@@ -35,7 +30,6 @@ export const ETCD_SETTINGS = {
     initial: 10_000,
     about: 'Number of raft entries between two snapshots.',
     changes: 'update',
-    aliases: [variable2019('SNAPSHOT_COUNT'), key('etcd.snapshot_count')],
   }),
   quotaBytes: option({
     name: 'quota-backend-bytes',
@@ -44,7 +38,6 @@ export const ETCD_SETTINGS = {
     otherwise: 'the smallest of 2GiB, (--disk minus write-ahead log space) / 3, and (--mem minus 192MiB) * 8',
     about: 'Database size at which etcd stops accepting writes (NOSPACE).',
     changes: 'update',
-    aliases: [key('etcd.quota_backend_bytes')],
   }),
 } as const;
 

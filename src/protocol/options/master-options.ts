@@ -1,6 +1,6 @@
 import { DAY_MS, SECOND_MS } from '../../base/duration.ts';
 import { credentialKind, durationKind, mastersKind, pathKind, textKind } from './option-kinds.ts';
-import { flag, key, option, variable, variable2019 } from './option-spec.ts';
+import { flag, key, option, variable } from './option-spec.ts';
 
 const WORD = /^[^\s]{1,200}$/;
 
@@ -31,12 +31,7 @@ export const MASTER_OPTIONS = {
     whenAbsent: 'the service account if there is one, else <framework-name>-principal',
     about: 'Mesos principal of the framework and its reservations.',
     changes: 'never',
-    aliases: [
-      flag('mesos-authentication-principal'),
-      variable2019('FRAMEWORK_PRINCIPAL'),
-      key('service.principal'),
-      key('service.service_account'),
-    ],
+    aliases: [flag('mesos-authentication-principal')],
   }),
   secretFile: option({
     name: 'secret-file',

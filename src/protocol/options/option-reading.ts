@@ -206,12 +206,8 @@ function rewrite(text: string, alias: OptionAlias | null, where: string, { warni
       return /^\d{1,6}(\*\d{1,6}){1,5}$/.test(text)
         ? `${text.split('*').reduce((product, factor) => product * Number(factor), 1)}s`
         : text;
-    case 'milliseconds':
-      return /^\d+$/.test(text) ? `${text}ms` : text;
     case 'verbosity':
       return /^\d+$/.test(text) ? (Number(text) >= 2 ? 'debug' : 'info') : text;
-    case 'log4j':
-      return LEVELS_OF_LOG4J[text.trim().toUpperCase()] ?? text;
     case 'update-strategy-2019':
       if (text.trim().toLowerCase() !== 'parallel') return text;
       warnings.push(
@@ -229,14 +225,6 @@ function rewrite(text: string, alias: OptionAlias | null, where: string, { warni
       return 'terminal';
   }
 }
-
-/** Maps log4j level names to their etcd-mesos equivalents. */
-const LEVELS_OF_LOG4J: Readonly<Record<string, string>> = {
-  OFF: 'silent',
-  FATAL: 'error',
-  TRACE: 'debug',
-  ALL: 'debug',
-};
 
 export function withoutValue(where: string, accepts: string): OptionProblem {
   return {

@@ -6,6 +6,8 @@ export interface OptionSpec<T> {
   readonly name: string;
   /** Where `--help` lists the option. */
   readonly group: OptionGroup;
+  /** Hardly anybody needs the option, so only the reference lists it. */
+  readonly isHidden?: true;
   readonly kind: OptionKind<T>;
   /** The default value, or `null` if there is no fixed default (see {@link otherwise}). */
   readonly initial: T | null;
@@ -53,15 +55,9 @@ export interface OptionAlias {
   /** The default from an older package, if that value is too small for a member. The current default replaces it. */
   readonly unfitDefault?: string;
 }
-export type AliasReading =
-  | 'seconds'
-  | 'milliseconds'
-  | 'verbosity'
-  | 'auto-reseed-2015'
-  | 'log4j'
-  | 'update-strategy-2019';
+export type AliasReading = 'seconds' | 'verbosity' | 'auto-reseed-2015' | 'update-strategy-2019';
 
-/** The environment variable whose presence shows that the 2019 DC/OS package launched the scheduler. */
+/** Shows that the app is that of the 2019 DC/OS package, or of release 0.9, which sets four of its variables. */
 export const VARIABLE_OF_2019 = 'NODE_COUNT';
 
 export const flag = (name: string, reading?: AliasReading): OptionAlias => alias('flag', name, reading);
@@ -80,7 +76,7 @@ function alias(source: OptionAlias['in'], name: string, reading?: AliasReading):
   return reading === undefined ? { in: source, name } : { in: source, name, reading };
 }
 
-type OptionRow<T> = Pick<OptionSpec<T>, 'name' | 'group' | 'kind' | 'about' | 'holds'> & {
+type OptionRow<T> = Pick<OptionSpec<T>, 'name' | 'group' | 'kind' | 'about' | 'holds' | 'isHidden'> & {
   /** Only an option that reaches the members, or that is fixed, has to say this. Default: `restart`. */
   readonly changes?: Changes;
   readonly aliases?: readonly OptionAlias[];

@@ -29,6 +29,21 @@ import { TLS_OPTIONS } from './tls-options.ts';
 
 const ROLE = /^(?!\*$|\.\.?$|-|\/)(?!.*\/\/)(?!.*\/$)[^\s\\]{1,200}$/;
 
+const levelKind = choiceKind(['debug', 'info', 'warn', 'error', 'silent']);
+
+/** The DC/OS package offers the levels of log4j, as its neighbours in the catalog do. */
+const LEVELS_OF_LOG4J = new Map([
+  ['OFF', 'silent'],
+  ['FATAL', 'error'],
+  ['TRACE', 'debug'],
+  ['ALL', 'debug'],
+]);
+
+const logLevelKind: typeof levelKind = {
+  ...levelKind,
+  parse: (text) => levelKind.parse(LEVELS_OF_LOG4J.get(text.trim().toUpperCase()) ?? text),
+};
+
 /**
  * All scheduler options. The flags, environment variables, keys of the options file, help text and
  * `docs/reference/options.md` are all derived from this table. `option-sources.ts` reads the values, and
@@ -52,7 +67,6 @@ export const OPTIONS = {
       flag('cluster-name'),
       variable('FRAMEWORK_NAME'),
       { ...variable('CLUSTER_NAME'), weak: true },
-      key('service.name'),
       key('etcd.framework-name'),
       { ...key('etcd.cluster-name'), weak: true },
     ],
@@ -65,7 +79,7 @@ export const OPTIONS = {
     about:
       'Number of members. Changing it adds or removes members one at a time, just like ' +
       '`etcd-mesos scale`.',
-    aliases: [variable('CLUSTER_SIZE'), variable('NODE_COUNT'), key('node.count'), key('etcd.cluster-size')],
+    aliases: [variable('CLUSTER_SIZE'), variable('NODE_COUNT'), key('etcd.cluster-size')],
   }),
   role: option({
     name: 'role',
@@ -74,7 +88,6 @@ export const OPTIONS = {
     otherwise: '--group-role if it is set, else <framework-name>-role',
     about: 'Mesos role for the members’ reservations.',
     changes: 'never',
-    aliases: [key('service.role')],
   }),
   preReservedRole: option({
     name: 'pre-reserved-role',
@@ -116,7 +129,6 @@ export const OPTIONS = {
     whenAbsent: 'the user that runs the scheduler, or nobody if that user has no name',
     about: 'User that the members run as. It must exist on the agents.',
     changes: 'never',
-    aliases: [variable2019('FRAMEWORK_USER'), key('service.user')],
   }),
   failoverTimeoutMs: option({
     name: 'failover-timeout',
@@ -240,13 +252,7 @@ export const OPTIONS = {
     initial: 1,
     about: 'CPUs for each member.',
     changes: 'update',
-    aliases: [
-      flag('sandbox-cpu-limit'),
-      variable('CPU_LIMIT'),
-      variable2019('NODE_CPUS'),
-      key('node.cpus'),
-      key('etcd.cpu-limit'),
-    ],
+    aliases: [flag('sandbox-cpu-limit'), variable('CPU_LIMIT'), key('etcd.cpu-limit')],
   }),
   memMb: option({
     name: 'mem',
@@ -257,13 +263,7 @@ export const OPTIONS = {
       'Memory for each member, shared by etcd, its supervisor (about 100 MiB) and the database cache. ' +
       'A database that does not fit is slow. Must be at least 192 MiB plus an eighth of --quota-backend-bytes.',
     changes: 'update',
-    aliases: [
-      flag('sandbox-mem-limit'),
-      variable('MEM_LIMIT'),
-      variable2019('NODE_MEM'),
-      key('node.mem'),
-      key('etcd.mem-limit'),
-    ],
+    aliases: [flag('sandbox-mem-limit'), variable('MEM_LIMIT'), key('etcd.mem-limit')],
   }),
   diskMb: option({
     name: 'disk',
@@ -279,7 +279,6 @@ export const OPTIONS = {
       flag('sandbox-disk-limit'),
       variable('DISK_LIMIT'),
       { ...variable2019('NODE_DISK'), unfitDefault: '100' },
-      { ...key('node.disk'), unfitDefault: '100' },
       key('etcd.disk-limit'),
     ],
   }),
@@ -292,7 +291,6 @@ export const OPTIONS = {
       '`root` creates the volume on the agent’s root disk. `mount` takes an entire MOUNT disk, ' +
       'choosing the smallest one that satisfies --disk.',
     changes: 'new members',
-    aliases: [variable2019('NODE_DISK_TYPE'), key('node.disk_type')],
   }),
   walDiskMb: option({
     name: 'wal-disk',
@@ -301,7 +299,6 @@ export const OPTIONS = {
     whenAbsent: 'the write-ahead log is on the same volume as the database',
     about: 'Size of a second volume for etcd’s write-ahead log, at least 512 MiB.',
     changes: 'new members',
-    aliases: [key('node.wal_disk')],
   }),
   walDiskType: option({
     name: 'wal-disk-type',
@@ -310,7 +307,6 @@ export const OPTIONS = {
     otherwise: 'the same as --disk-type',
     about: 'Disk type for the write-ahead log volume.',
     changes: 'new members',
-    aliases: [key('node.wal_disk_type')],
   }),
   storage: option({
     name: 'storage',
@@ -329,7 +325,6 @@ export const OPTIONS = {
     initial: 0,
     about: 'etcd peer port. Agents must offer this port. Use 0 for any offered port.',
     changes: 'new members',
-    aliases: [variable2019('PORT_PEER'), key('etcd.peer_port')],
   }),
   clientPort: option({
     name: 'client-port',
@@ -338,7 +333,6 @@ export const OPTIONS = {
     initial: 0,
     about: 'etcd client port. Agents must offer this port. Use 0 for any offered port.',
     changes: 'new members',
-    aliases: [variable2019('PORT_CLIENT'), key('etcd.client_port')],
   }),
   supervisorPort: option({
     name: 'supervisor-port',
@@ -359,12 +353,7 @@ export const OPTIONS = {
       '[["rack","GROUP_BY","3"]] or rack:GROUP_BY:3. All constraints must be met. By default, members ' +
       'run on separate hosts in the master’s region and are spread across zones.',
     changes: 'new members',
-    aliases: [
-      variable('PLACEMENT_CONSTRAINT'),
-      variable2019('NODE_PLACEMENT'),
-      key('node.placement_constraint'),
-      key('node.placement'),
-    ],
+    aliases: [variable('PLACEMENT_CONSTRAINT')],
   }),
   ...ETCD_TUNING,
   ...ARTIFACT_OPTIONS,
@@ -377,13 +366,11 @@ export const OPTIONS = {
       'Controls when a rolling update starts. With `serial`, changes to resources and etcd ' +
       'options apply immediately, but a new version waits for `etcd-mesos update start`. With `canary`, all ' +
       'changes wait for `update start`, and the rollout pauses after the first member.',
-    aliases: [
-      variable('UPDATE_STRATEGY', 'update-strategy-2019'),
-      key('service.update_strategy', 'update-strategy-2019'),
-    ],
+    aliases: [variable('UPDATE_STRATEGY', 'update-strategy-2019')],
   }),
   updateStepTimeoutMs: option({
     name: 'update-step-timeout',
+    isHidden: true,
     group: 'programs',
     kind: durationKind(10 * SECOND_MS, 6 * HOUR_MS),
     initial: 10 * MINUTE_MS,
@@ -420,6 +407,7 @@ export const OPTIONS = {
   }),
   bootstrapWindowMs: option({
     name: 'bootstrap-window',
+    isHidden: true,
     group: 'start',
     kind: durationKind(0, 10 * MINUTE_MS),
     initial: 5 * SECOND_MS,
@@ -445,6 +433,7 @@ export const OPTIONS = {
   }),
   launchTimeoutMs: option({
     name: 'launch-timeout',
+    isHidden: true,
     group: 'repair',
     kind: durationKind(5 * SECOND_MS, 6 * HOUR_MS),
     initial: 5 * MINUTE_MS,
@@ -452,6 +441,7 @@ export const OPTIONS = {
   }),
   killGraceMs: option({
     name: 'kill-grace',
+    isHidden: true,
     group: 'repair',
     kind: durationKind(0, 10 * MINUTE_MS),
     initial: 10 * SECOND_MS,
@@ -474,14 +464,13 @@ export const OPTIONS = {
   logLevel: option({
     name: 'log-level',
     group: 'api',
-    kind: choiceKind(['debug', 'info', 'warn', 'error', 'silent']),
+    kind: logLevelKind,
     initial: 'info',
     about: 'Minimum log level.',
     aliases: [
       flag('v', 'verbosity'),
       variable('VERBOSITY', 'verbosity'),
-      variable2019('FRAMEWORK_LOG_LEVEL', 'log4j'),
-      key('service.log_level', 'log4j'),
+      variable2019('FRAMEWORK_LOG_LEVEL'),
       key('etcd.logging-verbosity', 'verbosity'),
     ],
   }),

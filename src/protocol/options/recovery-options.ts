@@ -70,6 +70,7 @@ export const RECOVERY_OPTIONS = {
   }),
   prepareTimeoutMs: option({
     name: 'prepare-timeout',
+    isHidden: true,
     group: 'repair',
     kind: durationKind(SECOND_MS, 6 * HOUR_MS),
     initial: 30 * SECOND_MS,

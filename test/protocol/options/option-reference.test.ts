@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { resolveOptions } from '../../../src/protocol/options/option-sources.ts';
-import { OPTION_KEYS } from '../../../src/protocol/options/options.ts';
+import { OPTION_KEYS, optionSpec } from '../../../src/protocol/options/options.ts';
 import { parseLenientJson } from '../../../src/text/json-text.ts';
 import { renderOptionReference, renderOptionsFile } from './option-reference.ts';
 
@@ -16,6 +16,8 @@ test('docs/reference/options.jsonc yields the defaults whether or not its lines 
     const file = { name: 'options.jsonc', content: parseLenientJson(written) };
     return resolveOptions({ argv: [], environment: {}, file });
   });
-  expect(Object.keys(parseLenientJson(complete) as object)).toHaveLength(OPTION_KEYS.length);
+  expect(Object.keys(parseLenientJson(complete) as object)).toHaveLength(
+    OPTION_KEYS.filter((key) => !optionSpec(key).isHidden).length,
+  );
   expect(all).toEqual(asWritten);
 });

@@ -23,12 +23,17 @@ export function renderOptionReference(): string {
     ...table(['option', 'meaning', 'value', 'a new value applies'], options),
     '## Older names',
     '',
-    'Options of the DC/OS packages from 2015 to 2019 still work:',
+    'The options of the 2015 etcd-mesos work, and so do four variables of the 2019 DC/OS package:',
     '',
     ...table(['option', 'older names'], older),
     'These are accepted with a warning, and have no effect: ' +
-      `${RETIRED.map((entry) => aliasName(entry.in, entry.name)).join(', ')}.`,
-    'Options that enable TLS or virtual networks are rejected.',
+      `${RETIRED.filter(({ rejects }) => !rejects)
+        .map((entry) => aliasName(entry.in, entry.name))
+        .join(', ')}.`,
+    'Beside `NODE_COUNT`, these are refused unless they are 0 or false: ' +
+      `${RETIRED.filter(({ rejects }) => rejects)
+        .map((entry) => aliasName(entry.in, entry.name))
+        .join(', ')}.`,
     '',
   ].join('\n');
 }
@@ -40,20 +45,22 @@ function table(head: readonly string[], rows: readonly (readonly string[])[]): r
   return [line(head), line(head.map(() => '---')), ...rows.map(line), ''];
 }
 
-/** Renders `docs/reference/options.jsonc`. It lists all options, with the non-essential ones commented out. */
+/** Renders `docs/reference/options.jsonc`. It lists the options of `--help`, with the non-essential ones commented out. */
 export function renderOptionsFile(): string {
-  const sections = OPTION_KEYS.map(optionSpec).flatMap((spec) => {
-    const example = SET_IN_EXAMPLE[spec.name];
-    const value = example ?? (spec.initial === null ? '' : spec.kind.format(spec.initial));
-    const fallback = spec.initial === null ? [`Default: ${defaultOf(spec)}.`] : [];
-    return [
-      '',
-      ...[spec.about, `Value: ${spec.kind.accepts}.`, ...fallback]
-        .flatMap((text) => wrap(text, 110))
-        .map((line) => `  // ${line}`),
-      `  ${example === undefined ? '// ' : ''}"${spec.name}": ${JSON.stringify(value)},`,
-    ];
-  });
+  const sections = OPTION_KEYS.map(optionSpec)
+    .filter(({ isHidden }) => !isHidden)
+    .flatMap((spec) => {
+      const example = SET_IN_EXAMPLE[spec.name];
+      const value = example ?? (spec.initial === null ? '' : spec.kind.format(spec.initial));
+      const fallback = spec.initial === null ? [`Default: ${defaultOf(spec)}.`] : [];
+      return [
+        '',
+        ...[spec.about, `Value: ${spec.kind.accepts}.`, ...fallback]
+          .flatMap((text) => wrap(text, 110))
+          .map((line) => `  // ${line}`),
+        `  ${example === undefined ? '// ' : ''}"${spec.name}": ${JSON.stringify(value)},`,
+      ];
+    });
   return [
     '// Options for `etcd-mesos scheduler --config FILE`. Uncomment the options that you want to set.',
     '// An empty value is treated as unset.',
@@ -80,13 +87,13 @@ const HEAD = [
   '# Options of the scheduler',
   '',
   'Generated from `src/protocol/options/options.ts` by `npm run docs`. [configure.md](../configure.md) is the introduction,',
-  'and [options.jsonc](options.jsonc) a complete options file.',
+  'and [options.jsonc](options.jsonc) an options file to begin with.',
   '',
   'To change an option, set it in `~/etcd/options.json` and run `etcd-mesos start --config ~/etcd`. The defaults below apply to',
   'options that this file does not have. `init` has chosen other values for some, such as `tls` and `mem`.',
   '',
   'The environment variable of `--cluster-size`, for example, is `ETCD_MESOS_CLUSTER_SIZE`, and its key in the file is',
-  '`cluster-size`. In the file, nested objects are the same as names with dots: `{"node": {"count": 3}}` is `node.count`. An empty',
+  '`cluster-size`. In the file, nested objects are the same as names with dots: `{"mesos": {"master": "m:5050"}}` is `mesos.master`. An empty',
   'value is treated as unset. Unknown options are errors, and so are conflicting values for two names of the same option.',
   '',
   'A file passed to an option can be up to 1 MiB in size and can be a pipe, such as `--config <(jq …)`. Values may use',
@@ -106,10 +113,8 @@ const HEAD = [
 
 const READING_NOTES: Readonly<Record<AliasReading, string>> = {
   seconds: ' (a number without a unit means seconds)',
-  milliseconds: ' (a number without a unit means milliseconds)',
   verbosity: ' (2 or higher means `debug`)',
   'auto-reseed-2015': ' (`true` is treated as `terminal`)',
-  log4j: ' (accepts log4j levels)',
   'update-strategy-2019': ' (`parallel` is treated as `serial`)',
 };
 

@@ -66,19 +66,9 @@ describe('a variable that may belong to another program', () => {
 });
 
 describe('an options file', () => {
-  test.for(['1', 'yes', 'on', true])('that enables TLS with %j is rejected', (value) => {
-    expect(problemOf([], { file: { etcd: { tls_enabled: value } } })).toContain(
-      'etcd members use plain HTTP',
-    );
-  });
-
-  test.for(['0', 'no', 'off', false])('that disables TLS with %j is accepted', (value) => {
-    expect(resolve([], { file: { etcd: { tls_enabled: value } } }).warnings).toHaveLength(1);
-  });
-
   test('is named in the message when options contradict each other', () => {
-    expect(problemOf([], { file: { node: { disk: 200 } } })).toContain(
-      '(--disk is set by node.disk in scheduler.json)',
+    expect(problemOf([], { file: { etcd: { 'disk-limit': 200 } } })).toContain(
+      '(--disk is set by etcd.disk-limit in scheduler.json)',
     );
   });
 

@@ -652,23 +652,16 @@ describe('sources', () => {
     expect(warnings.filter((warning) => warning.includes('no effect'))).toHaveLength(4);
   });
 
-  test('the names of the DC/OS packages are accepted in the file', () => {
+  test('the names of the 2015 package are accepted in the file', () => {
     const file = {
-      service: { name: 'etcd', user: 'nobody', log_level: 'WARN' },
-      node: { count: 5, cpus: 0.5, mem: 1024, disk: 8192 },
-      etcd: { heartbeat_interval: 200, election_timeout: 2000, snapshot_count: 5000 },
+      etcd: { 'cluster-size': 5, 'cpu-limit': 0.5, 'mem-limit': 1024, 'disk-limit': 8192 },
       master: ['m1:5050', 'm2:5050'],
     };
     expect(resolve([], {}, file).options).toMatchObject({
-      user: 'nobody',
-      logLevel: 'warn',
       size: 5,
       cpus: 0.5,
       memMb: 1024,
       diskMb: 8192,
-      heartbeatIntervalMs: 200,
-      electionTimeoutMs: 2000,
-      snapshotCount: 5000,
       masterUrls: ['http://m1:5050', 'http://m2:5050'],
     });
   });
@@ -683,7 +676,9 @@ describe('sources', () => {
       'conflict',
     );
     expect(problemsOf(() => resolve([...MASTER, '--mem=300', '--mem=400']))[0]?.code).toBe('conflict');
-    expect(problemsOf(() => resolve(MASTER, {}, { mem: 300, node: { mem: 400 } }))[0]?.code).toBe('conflict');
+    expect(problemsOf(() => resolve(MASTER, {}, { mem: 300, etcd: { 'mem-limit': 400 } }))[0]?.code).toBe(
+      'conflict',
+    );
     expect(
       resolve(MASTER, { RESEED_TIMEOUT: '240', ETCD_MESOS_RESEED_TIMEOUT: '4m' }).options.reseedTimeoutMs,
     ).toBe(240_000);
@@ -783,7 +778,7 @@ describe('the role', () => {
   });
 
   test('in the options file overrides a group role that is not enforced', () => {
-    const { options } = resolve(MASTER, inGroup('dev', false), { 'service.role': 'etcd' });
+    const { options } = resolve(MASTER, inGroup('dev', false), { role: 'etcd' });
     expect(options.role).toBe('etcd');
   });
 
@@ -945,11 +940,10 @@ describe('rules between options', () => {
 
   test('placement constraints may be text or lists, and can be set by their legacy aliases', () => {
     const rack = [{ field: 'rack', operator: 'GROUP_BY', parameter: '3' }];
-    const fromFile = (value: unknown, name: string) =>
-      resolve(MASTER, {}, { node: { [name]: value } }).options.placement;
-    expect(fromFile('[["rack","GROUP_BY","3"]]', 'placement_constraint')).toEqual(rack);
-    expect(fromFile([['rack', 'GROUP_BY', '3']], 'placement')).toEqual(rack);
-    expect(fromFile(['rack', 'GROUP_BY', '3'], 'placement')).toEqual(rack);
+    const fromFile = (placement: unknown) => resolve(MASTER, {}, { placement }).options.placement;
+    expect(fromFile('[["rack","GROUP_BY","3"]]')).toEqual(rack);
+    expect(fromFile([['rack', 'GROUP_BY', '3']])).toEqual(rack);
+    expect(fromFile(['rack', 'GROUP_BY', '3'])).toEqual(rack);
     expect(resolve(MASTER, { PLACEMENT_CONSTRAINT: 'rack:group_by:3' }).options.placement).toEqual(rack);
     expect(problemsOf(() => resolve([...MASTER, '--placement', 'rack:NEAR'])).at(0)?.message).toContain(
       '--placement is "rack:NEAR"; constraint "rack:NEAR": "NEAR" is not an operator; the operators are UNIQUE, MAX_PER',

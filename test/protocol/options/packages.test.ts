@@ -1,9 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import {
-  OptionsError,
-  type ResolvedOptions,
-  resolveOptions,
-} from '../../../src/protocol/options/option-sources.ts';
+import { type ResolvedOptions, resolveOptions } from '../../../src/protocol/options/option-sources.ts';
 
 /*
  * The fixtures are the default options of the DC/OS etcd packages (from mesosphere/universe, repo/packages/E/etcd) and
@@ -48,66 +44,6 @@ const ENVIRONMENT_OF_2015 = {
   PORTS: '15294,15295,15296',
 };
 
-const OPTIONS_OF_2019 = {
-  service: {
-    name: 'etcd',
-    user: 'root',
-    service_account: '',
-    service_account_secret: '',
-    virtual_network_enabled: false,
-    virtual_network_name: 'dcos',
-    virtual_network_plugin_labels: '',
-    log_level: 'INFO',
-    deploy_strategy: 'parallel',
-    update_strategy: 'serial',
-  },
-  node: {
-    count: 3,
-    placement_constraint: '[["hostname", "UNIQUE"]]',
-    cpus: 1.0,
-    mem: 256,
-    disk: 100,
-    disk_type: 'ROOT',
-  },
-  etcd: {
-    client_port: 2379,
-    peer_port: 2380,
-    tls_enabled: false,
-    use_auto_tls: false,
-    initial_cluster_token: 'dcos',
-    heartbeat_interval: 100,
-    election_timeout: 1000,
-    snapshot_count: 100_000,
-  },
-};
-const ENVIRONMENT_OF_2019 = {
-  PACKAGE_NAME: 'etcd',
-  PACKAGE_VERSION: '0.1.0-3.3.12',
-  FRAMEWORK_NAME: 'etcd',
-  FRAMEWORK_USER: 'root',
-  FRAMEWORK_PRINCIPAL: '',
-  FRAMEWORK_LOG_LEVEL: 'INFO',
-  MESOS_API_VERSION: 'V1',
-  NODE_COUNT: '3',
-  NODE_PLACEMENT: '[["hostname", "UNIQUE"]]',
-  NODE_CPUS: '1.0',
-  NODE_MEM: '256',
-  NODE_DISK: '100',
-  NODE_DISK_TYPE: 'ROOT',
-  JAVA_URI: 'https://downloads.example/jre.tar.gz',
-  ETCD_URI: 'https://downloads.example/etcd.tar.gz',
-  DEPLOY_STRATEGY: 'parallel',
-  UPDATE_STRATEGY: 'serial',
-  PORT_CLIENT: '2379',
-  PORT_PEER: '2380',
-  TLS_ENABLED: 'false',
-  USE_AUTO_TLS: 'false',
-  INITIAL_CLUSTER_TOKEN: 'dcos',
-  HEARTBEAT_INTERVAL: '100',
-  ELECTION_TIMEOUT: '1000',
-  SNAPSHOT_COUNT: '100000',
-};
-
 const fromFile = (content: object, environment: Record<string, string> = {}): ResolvedOptions =>
   resolveOptions({ argv: [], environment, file: { name: 'options.json', content } });
 const fromEnvironment = (environment: Record<string, string>): ResolvedOptions =>
@@ -125,23 +61,6 @@ const EXPECTED_OF_2015 = {
   reseedTimeoutMs: 240_000,
   zkState: 'zk://master.mesos:2181/etcd',
   masterUrls: ['zk://master.mesos:2181/mesos'],
-};
-const EXPECTED_OF_2019 = {
-  frameworkName: 'etcd',
-  user: 'root',
-  principal: 'etcd-principal',
-  size: 3,
-  cpus: 1,
-  memMb: 256,
-  diskMb: 6656,
-  quotaBytes: 512 * 1024 ** 2,
-  diskType: 'root',
-  clientPort: 2379,
-  peerPort: 2380,
-  heartbeatIntervalMs: 100,
-  electionTimeoutMs: 1000,
-  snapshotCount: 100_000,
-  updateStrategy: 'serial',
 };
 
 describe('the options of the 2015 package', () => {
@@ -172,22 +91,45 @@ describe('the options of the 2015 package', () => {
   });
 });
 
-describe('the options of the 2019 package', () => {
-  it('are accepted as a file', () => {
-    const { options, warnings } = fromFile({ ...OPTIONS_OF_2019, ...MASTER });
-    expect(options).toMatchObject(EXPECTED_OF_2019);
-    expect(warnings).toContain(
-      'node.disk in options.json is 100, an outdated default that is too small for a member; ' +
-        'the current default is used instead',
+describe('the variables of the 2019 package', () => {
+  const app = { MESOS_MASTER: 'm', NODE_COUNT: '5' };
+
+  it('work if the app of release 0.9 sets them', () => {
+    const environment = {
+      ...app,
+      NODE_DISK: '8192',
+      FRAMEWORK_LOG_LEVEL: 'ALL',
+      UPDATE_STRATEGY: 'parallel',
+    };
+    expect(fromEnvironment(environment).options).toMatchObject({
+      size: 5,
+      diskMb: 8192,
+      logLevel: 'debug',
+      updateStrategy: 'serial',
+    });
+    expect(fromEnvironment({ ...app, NODE_DISK: '100' }).options.diskMb).toBe(6656);
+  });
+
+  it.each([
+    ['NODE_MEM', '4096', 'ETCD_MESOS_MEM'],
+    ['NODE_PLACEMENT', 'hostname:UNIQUE', 'ETCD_MESOS_PLACEMENT'],
+    ['TLS_ENABLED', 'true', 'ETCD_MESOS_TLS'],
+    ['ENABLE_VIRTUAL_NETWORK', 'yes', 'host networking'],
+  ])('are otherwise refused if they would change the cluster: %s', (name, value, advice) => {
+    expect(() => fromEnvironment({ ...app, [name]: value })).toThrow(
+      expect.objectContaining({
+        message: expect.stringContaining(name),
+        hint: expect.stringContaining(advice),
+      }),
     );
   });
 
-  it('are accepted as environment variables', () => {
-    const { options } = fromEnvironment({ ...ENVIRONMENT_OF_2019, MESOS_MASTER: MASTER.master });
-    expect(options).toMatchObject(EXPECTED_OF_2019);
+  it('are named if they would not', () => {
+    const { warnings } = fromEnvironment({ ...app, TLS_ENABLED: 'false', JAVA_URI: 'https://java.example' });
+    expect(warnings.join()).toMatch(/JAVA_URI has no effect.*TLS_ENABLED has no effect/);
   });
 
-  it('are ignored if the variables belong to another program', () => {
+  it('are ignored if they belong to another program', () => {
     const { options } = fromEnvironment({
       MESOS_MASTER: 'm',
       PORT_CLIENT: '31005',
@@ -195,34 +137,8 @@ describe('the options of the 2019 package', () => {
     });
     expect(options).toMatchObject({ clientPort: 0, heartbeatIntervalMs: 100 });
   });
-
-  it.each([
-    { etcd: { tls_enabled: true }, named: 'etcd.tls_enabled', why: 'etcd members use plain HTTP' },
-    {
-      service: { virtual_network_enabled: true },
-      named: 'service.virtual_network_enabled',
-      why: 'members always use host networking',
-    },
-  ])('are rejected if this release does not support them: $named', ({ named, why, ...file }) => {
-    const message = `${named} in options.json is "true", which this release does not support: ${why}`;
-    expect(() => fromFile({ ...file, ...MASTER })).toThrow(
-      new OptionsError([problem(named, message)]).message,
-    );
-  });
-
-  it('are accepted with the parallel update strategy, with a warning', () => {
-    const { options, warnings } = fromFile({
-      service: { update_strategy: 'parallel', log_level: 'ALL' },
-      ...MASTER,
-    });
-    expect(options).toMatchObject({ updateStrategy: 'serial', logLevel: 'debug' });
-    expect(warnings.join()).toContain('members are always updated one at a time');
-  });
 });
 
-const problem = (where: string, message: string) => ({
-  code: 'bad-value' as const,
-  where,
-  message,
-  hint: '',
+it('the keys of the 2019 package are refused in the scheduler’s file', () => {
+  expect(() => fromFile({ master: 'm', node: { count: 3 } })).toThrow('unknown option node.count');
 });
