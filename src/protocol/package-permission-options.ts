@@ -27,12 +27,11 @@ export function packagePermissionOptions({ name, content }: OptionFile): OptionF
   const { service = {}, node = {}, etcd = {} } = sections.data;
   const relevant = {
     // As in the package, the legacy `framework-name` overrides `service.name`, which always has a value.
-    'service.name': etcd['framework-name'] || service['name'],
-    'service.user': service['user'],
-    'service.service_account': service['service_account'],
-    'service.principal': service['principal'],
+    'framework-name': etcd['framework-name'] || service['name'],
+    user: service['user'],
+    principal: service['service_account'],
     'service-account-file': service['service_account_secret'] && ACCOUNT_IN_SECRET_STORE,
-    'service.role': service['role'],
+    role: service['role'],
     'pre-reserved-role': service['pre_reserved_role'],
     storage: node['storage'],
   };

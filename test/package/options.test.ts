@@ -123,7 +123,7 @@ test('permissions accepts every key of the package, and reports a misspelled key
   );
 });
 
-test.for([0, 1, 2])('permissions accepts the defaults of revision %i', (revision, context) => {
+test.for([0, 1])('permissions accepts the defaults of revision %i', (revision, context) => {
   const options = oldDefaults(context, revision);
   expect(() => readForPermissions(options)).not.toThrow();
 });

@@ -64,6 +64,5 @@ test('each such key of the DC/OS package is declared', async () => {
     (name) => classifyPackageChange(change(name), packageKeys).holds === undefined,
   );
 
-  // That token only names a cluster.
-  expect(undeclared.filter((name) => SUSPECT.test(name))).toEqual(['etcd.initial_cluster_token']);
+  expect(undeclared.filter((name) => SUSPECT.test(name))).toEqual([]);
 });
