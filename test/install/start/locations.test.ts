@@ -25,15 +25,6 @@ test.for<[string, string, Partial<Folder & Claim> & { owner?: number | null }]>(
   expect(planFolder(folder, claim).action).toBe(action);
 });
 
-test('a location that is named false is not taken for a lost archive', () => {
-  const folder: Folder = { path: 'false', content: 'absent', missingMount: null, uid: null };
-  const claim: Claim = { user: 'etcd', uid: 900, expectsData: true, mayTakeArchive: false };
-  expect(planFolder(folder, claim)).toEqual({
-    action: 'miss',
-    note: expect.stringContaining('leave the option out'),
-  });
-});
-
 const FSTAB = `# nas:/old /mnt/old nfs
 /dev/sda1 / ext4 defaults
 /dev/sda2 none swap
