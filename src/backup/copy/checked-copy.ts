@@ -1,5 +1,8 @@
 import { enterListed } from '../catalogue/listing.ts';
 import { type ArchiveError, isDamage } from '../errors.ts';
+import { fullDataKey } from '../format/object-keys.ts';
+import { scanEpochs } from '../log/archive.ts';
+import { sizeOf } from '../log/log-segments.ts';
 import { findAncestry } from '../restore/ancestry.ts';
 import { lastRestorable } from '../restore/restore-plan.ts';
 import { forReading } from '../store/unreadable-parts.ts';
@@ -9,8 +12,7 @@ import { Copier } from './copier.ts';
 import { checkCopiedArchive } from './copy-check.ts';
 import { type CopierOptions, copyAndReport } from './epoch-copier.ts';
 import { compareEpoch } from './epoch-relation.ts';
-import { lastingFulls } from './shortfall.ts';
-import { findUnpruned } from './unpruned-fulls.ts';
+import { fullsDueIn } from './shortfall.ts';
 
 export interface CheckedCopy {
   readonly fullsCopied: number;
@@ -31,13 +33,13 @@ const PROBLEMS_MAX = 1000;
 
 /** One run of `backup copy`. Without any problem, the copy restores what the original did when the run began. */
 export async function copyAndCheck(options: CheckedCopyOptions, signal: AbortSignal): Promise<CheckedCopy> {
-  const { from, to, clock } = options;
+  const { from, to } = options;
   const original = await surveyArchive(forReading(from), signal);
   const { problems, fresh, hasEpoch, failure } = await runCopier(options, original, signal);
   if (!hasEpoch && failure === null)
     return { fullsCopied: 0, fullsPruned: 0, restorable: null, problems, copyProblems: [] };
 
-  const check = await checkCopiedArchive({ ...options, original, fresh, nowMs: clock.wallMs(), signal });
+  const check = await checkCopiedArchive({ ...options, original, fresh, signal });
   const copyProblems = [...check.copyProblems];
   if (failure !== null) {
     if (copyProblems.length === 0) throw failure;
@@ -98,8 +100,17 @@ async function copyMissingFulls(
   original: ArchiveSurvey,
   signal: AbortSignal,
 ): Promise<void> {
-  for (const { full, epoch, hasData } of await findUnpruned(lastingFulls(original), options.to, signal)) {
-    if (hasData) continue;
+  const copy = forReading(options.to);
+  const { sound } = await scanEpochs(copy, signal);
+
+  for (const full of await fullsDueIn(copy, original, signal)) {
+    const epoch = sound.find(({ document }) => document.epoch === full.document.epoch);
+    // Data that cannot be read has a size of 0. The check of the copy names it.
+    if (
+      epoch === undefined ||
+      (await sizeOf(copy, fullDataKey(full.document.epoch, full.name), signal)) !== null
+    )
+      continue;
 
     // The copy's log must not continue the backup of another history. The check names what is left out.
     const relation = await compareEpoch(options, epoch.document.epoch, signal);

@@ -1,13 +1,10 @@
-import { isDamage } from '../errors.ts';
 import { EPOCHS_PREFIX } from '../format/object-keys.ts';
 import type { Archive } from '../log/archive.ts';
 import { type Full, verifyStoredBytes } from '../log/full.ts';
-import { readRetention } from '../log/stored-retention.ts';
 import { forReading } from '../store/unreadable-parts.ts';
 import { type ArchiveSurvey, type Problem, surveyArchive } from '../upkeep/survey.ts';
 import { type Verification, type VerifyOptions, verifyArchive } from '../upkeep/verify.ts';
-import { describeLack, findShortfall, type Lack, lastingFulls } from './shortfall.ts';
-import { findUnpruned } from './unpruned-fulls.ts';
+import { describeLack, findShortfall, fullsDueIn, type Lack } from './shortfall.ts';
 
 /* A copier looks only at the end of the copy. This check covers the rest, which may have been damaged since. */
 
@@ -18,7 +15,6 @@ export interface CopyCheckOptions extends Pick<VerifyOptions, 'awaitWriter' | 'o
   readonly original: ArchiveSurvey;
   /** The names of the full backups that this run has written and read back. */
   readonly fresh: ReadonlySet<string>;
-  readonly nowMs: number;
 }
 
 export interface CopyCheck {
@@ -33,17 +29,13 @@ export interface CopyCheck {
 
 /** Reads every stored byte of the copy, and compares what it restores with what the original does. */
 export async function checkCopiedArchive(options: CopyCheckOptions): Promise<CopyCheck> {
-  const { original, nowMs, signal } = options;
+  const { original, signal } = options;
   const to = forReading(options.to);
   const { problems } = await checkStored(to, 'the copy', options.fresh, options);
   const copy = await surveyArchive(to, signal, 'all');
-  const retention = await readRetention(to, signal).catch((error: unknown) =>
-    isDamage(error) ? null : Promise.reject(error),
-  );
-  const found = await findUnpruned(lastingFulls(original), to, signal);
-  const unpruned = new Set(found.map(({ full }) => full.name));
 
-  const { lacks, fullsPruned } = findShortfall({ original, copy, unpruned, retention }, nowMs);
+  const due = await fullsDueIn(to, original, signal);
+  const { lacks, fullsPruned } = findShortfall({ original, copy, due });
   const listed = copy.epochs.flatMap(({ fulls }) => fulls);
   const fullsCopied = listed.filter(({ name }) => options.fresh.has(name)).length;
   if (problems.length > 0 || lacks.length === 0) {

@@ -1,12 +1,14 @@
 import { FINAL_FULL_REASON } from '../../protocol/released-sentences.ts';
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
+import { readCatalogue } from '../catalogue/stored-catalogue.ts';
+import { type Archive, scanEpochs } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
-import type { Retention } from '../log/stored-retention.ts';
+import { segmentFrom } from '../log/log-listing.ts';
+import { headerOf } from '../log/log-segments.ts';
 import { branchesOf } from '../restore/ancestry.ts';
-import { type RetentionDecision, takenMs, whatToKeep } from '../upkeep/retention-policy.ts';
 import type { ArchiveSurvey, EpochSurvey } from '../upkeep/survey.ts';
 
-/* Compares what two archives list as restorable. It reads neither of them. */
+/* Compares what two archives list as restorable. */
 
 /** A full backup or a range of revisions that the original restores, and the copy does not. */
 export type Lack =
@@ -22,30 +24,26 @@ export interface Shortfall {
 export interface Listings {
   readonly original: ArchiveSurvey;
   readonly copy: ArchiveSurvey;
-  /** The names of the original's full backups that no pruning of the copy has removed. */
-  readonly unpruned: ReadonlySet<string>;
-  /** What is stored in the copy, or `null` if that cannot be read. */
-  readonly retention: Retention | null;
+  /** From {@link fullsDueIn}. */
+  readonly due: readonly Full[];
 }
 
-export function findShortfall(listings: Listings, nowMs: number): Shortfall {
-  const { original, copy } = listings;
+export function findShortfall({ original, copy, due }: Listings): Shortfall {
   const copied = new Map(copy.epochs.flatMap(({ fulls }) => fulls).map((full) => [full.name, full]));
-  const kept = inferPruning(listings, copied, nowMs);
 
   const lacks: Lack[] = [];
   const keptWithLog = new Set<Full>();
   let fullsPruned = 0;
   for (const full of lastingFulls(original)) {
     const own = copied.get(full.name);
-    if (own === undefined && kept !== null && !kept.fulls.has(full)) {
+    if (own === undefined && !due.includes(full)) {
       fullsPruned += 1;
       continue;
     }
     // A backup that was made from an older one may come too late to be copied, and adds no revision.
     const isNeeded = full.document.madeFrom === null || full.isThinned;
     if (own === undefined && isNeeded) lacks.push({ epoch: full.document.epoch, full: full.name });
-    if (!full.isThinned && !own?.isThinned && !kept?.alone.includes(full)) keptWithLog.add(full);
+    if (!full.isThinned && !own?.isThinned) keptWithLog.add(full);
   }
 
   for (const epoch of original.epochs) {
@@ -67,33 +65,35 @@ export function findShortfall(listings: Listings, nowMs: number): Shortfall {
 }
 
 /**
- * A copy may be pruned with any period. So it must have what a pruning back to its oldest unpruned backup would keep.
+ * Returns those of the original's full backups that the copy should hold. Apart from those in its catalogue, it may never
+ * have got some: a thinned one outlasts every period, and pruning takes any other together with the log after it.
  */
-function inferPruning(
-  { original, unpruned, retention }: Listings,
-  copied: ReadonlyMap<string, Full>,
-  nowMs: number,
-): RetentionDecision | null {
-  const holdings = original.epochs.map(({ document, fulls, log }) => ({
-    document,
-    fulls: fulls.map((full) => ({ full, isStored: true })),
-    base: log && BigInt(log.base),
-  }));
-  const keep = (keepMs: number): RetentionDecision | null =>
-    whatToKeep(holdings, { ...retention, keepFulls: 1, keepMs }, nowMs);
+export async function fullsDueIn(
+  copy: Archive,
+  original: ArchiveSurvey,
+  signal: AbortSignal,
+): Promise<readonly Full[]> {
+  const entered = new Set((await readCatalogue(copy, signal)).catalogue.fulls.map(({ name }) => name));
 
-  // Thinned backups, and the one for rolling etcd back, outlast every period.
-  const wayBack = keep(0)?.wayBack;
-  const ordinary = lastingFulls(original).filter(
-    (full) => unpruned.has(full.name) && full !== wayBack && !(copied.get(full.name) ?? full).isThinned,
-  );
-  if (ordinary.length === 0) return null;
+  const logStarts = new Map<number, bigint>();
+  for (const epoch of (await scanEpochs(copy, signal)).sound) {
+    const first = await segmentFrom(copy, epoch, 1, signal);
+    const header = first === null ? null : await headerOf(copy, epoch, first, signal);
+    if (header !== null) logStarts.set(header.epoch, BigInt(header.firstRevision));
+  }
 
-  return keep(Math.max(0, nowMs - Math.min(...ordinary.map(takenMs))));
+  return lastingFulls(original).filter((full) => {
+    const logStart = logStarts.get(full.document.epoch);
+    return (
+      entered.has(full.name) ||
+      full.isThinned === true ||
+      (logStart !== undefined && logStart <= revisionOf(full) + 1n)
+    );
+  });
 }
 
 /** Leaves out the backup of a restore that may still be cancelled. It is not copied yet. */
-export function lastingFulls({ epochs }: ArchiveSurvey): readonly Full[] {
+function lastingFulls({ epochs }: ArchiveSurvey): readonly Full[] {
   const newest = epochs.at(-1)?.document.epoch;
   return epochs
     .flatMap(({ fulls }) => fulls)

@@ -181,6 +181,20 @@ test('a thinned archive is copied whole', async () => {
   expect(await copy(from, fresh)).toMatchObject({ ...INTACT, fullsCopied: 0 });
 });
 
+test('a thinned backup that the copy has lost is copied again', async () => {
+  const { archive: from } = await yearArchive(createMemoryArchiveStore(), clock.wallMs(), { days: 70 });
+  const policy = { keepFulls: 2, keepMs: 0, thinning: { daily: 0, weekly: 0, monthly: 12 } };
+  await storeRule(from, policy, never);
+  await retain(from, policy, { clock, signal: never });
+  const store = createMemoryArchiveStore();
+  await copy(from, store);
+
+  const [{ name } = expect.unreachable()] = await allFulls(from, never);
+  for (const key of [...store.objects.keys()]) if (key.includes(name)) store.objects.delete(key);
+
+  expect(await copy(from, store)).toMatchObject({ ...INTACT, fullsCopied: 1, fullsPruned: 0 });
+});
+
 test('what the original gets during a run, or may still withdraw, is not missed', async () => {
   const { from, history } = await lived();
   await history.full(`${FINAL_FULL_REASON}r1`);
