@@ -144,10 +144,11 @@ describe('an epoch with a damaged epoch.json', () => {
     await takeFull({ ...place, generation: 2, client, clock, reason: 'a test' }, never);
     forgetAllBut((key) => !key.startsWith(epochPrefix(1)) || key === epochKey(1));
     flip(epochKey(1));
+    const missingFull = { problem: expect.stringMatching(/^full backup .* is missing$/) };
     expect(await planned(null)).toMatchObject({ revision: 31n });
     expect(await surveyArchive(archive, never)).toMatchObject({
       epochs: [{ document: { epoch: 2 } }],
-      damaged: [{ object: epochKey(1), problem: errorFor(1) }],
+      damaged: [{ object: epochKey(1), problem: errorFor(1) }, missingFull, missingFull],
     });
   });
 });

@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { withoutFulls } from '../../../src/backup/catalogue/catalogue.ts';
+import { changeCatalogue } from '../../../src/backup/catalogue/stored-catalogue.ts';
 import { decodeDocument, encodeDocument, fullDocumentSchema } from '../../../src/backup/format/documents.ts';
 import { scanFulls } from '../../../src/backup/log/full.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
@@ -66,6 +68,8 @@ test.for(['reading the log', 'reading full backup', 'test restore'])(
     const old = [...model.store.objects.keys()].filter((key) => /\/(log|fulls)\//.test(key));
     await model.full(await snapshotOf(puts(2, 50)));
     await model.log(puts(51, 60));
+    // A pruning strikes out first.
+    await changeCatalogue(model.archive, (catalogue) => withoutFulls(catalogue, new Set(old)), never);
     const onProgress = ({ step }: { readonly step: string }): void => {
       if (step.startsWith(when)) for (const key of old) model.store.objects.delete(key);
     };
