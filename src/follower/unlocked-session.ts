@@ -2,7 +2,7 @@ import type { ClusterFacts } from '../archiving/host.ts';
 import type { Place } from '../archiving/places.ts';
 import { Upkeep } from '../archiving/upkeep.ts';
 import { readBookmark } from '../backup/archiver/bookmark.ts';
-import { readSpoolFiles, type Stretch } from '../backup/archiver/spool-files.ts';
+import { findLastStretch, readSpoolFiles, type Stretch } from '../backup/archiver/spool-files.ts';
 import { checkedClient } from '../backup/follow/checked-client.ts';
 import { FollowedCluster } from '../backup/follow/followed-cluster.ts';
 import { type HistoryEnd, keepLastEvents } from '../backup/follow/history-end.ts';
@@ -82,13 +82,15 @@ export class UnlockedSession {
     const running = Promise.all([cluster.run(stop.signal), this.upkeep.run(stop.signal)]);
     const offering = orAborted(signal, this.#copy?.run() ?? Promise.resolve()).catch(() => undefined);
 
-    while (!signal.aborted) {
+    // Another history may overtake the evidence against it, so the first verdict stands. Only the lock begins an epoch.
+    while (!signal.aborted && cluster.divergence === null) {
       const { end, present } = cluster;
       if (end === null && present !== null) cluster.expect(present);
       this.#addPass(isWatching(cluster, this.upkeep.feeder) ? 'living' : null);
       await clock.sleep(PASS_MS, signal);
     }
 
+    if (cluster.divergence !== null) await this.#memory.noteTermEnded();
     // The next process then need not watch the second location.
     if (this.upkeep.feeder !== undefined) this.#addPass('ended');
     stop.abort();
@@ -107,7 +109,6 @@ export class UnlockedSession {
 
   /** What this host knows of the history. Returns `null` if that is not even the cluster ID. Never rejects. */
   async #readKnownEnd(signal: AbortSignal): Promise<HistoryEnd | null> {
-    const { archiveId, epoch } = this.#followed;
     const { access, log } = this.#context;
     const known = { clusterId: this.#memory.term?.clusterId, revision: 0n, events: [], position: null };
 
@@ -115,8 +116,7 @@ export class UnlockedSession {
       const storage = await orAborted(signal, access.openSpool());
       const bookmark = storage && (await readBookmark(storage, this.#followed, signal));
       const files = storage === null ? [] : (await readSpoolFiles(storage.store, signal)).files;
-      const stretches = files.flatMap(({ stretch }) => stretch ?? []);
-      const last = stretches.findLast((one) => one.archiveId === archiveId && one.epoch === epoch);
+      const last = findLastStretch(files, this.#followed);
 
       const clusterId = known.clusterId ?? bookmark?.clusterId ?? last?.clusterId;
       if (clusterId === undefined) return null;

@@ -1,9 +1,11 @@
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
+  cpSync,
   type Dirent,
   existsSync,
   mkdirSync,
+  mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -54,6 +56,7 @@ export class CrashSite {
   /** The values of the writes so far. */
   readonly values: Buffer[] = [];
   readonly #trial: Trial;
+  readonly #unmounted = new Set<LocationName>();
 
   /** @param hasStateDir whether `follower.json` names the state directory */
   static async create(context: TestContext, trial: Trial, hasStateDir: boolean): Promise<CrashSite> {
@@ -71,6 +74,10 @@ export class CrashSite {
       second: await mount(),
       spool: join(stateDir, 'spool'),
     });
+    context.onTestFinished(() => {
+      for (const location of LOCATIONS) site.mount(location);
+    });
+
     const options = {
       endpoints: trial.member.url,
       ...trial.setUp.client,
@@ -101,8 +108,31 @@ export class CrashSite {
     rmSync(this.#filler(location), { force: true });
   }
 
-  /** Leaves what an unmounted disk leaves: an empty directory. */
-  remove(location: LocationName): void {
+  /** Shows an empty mount point in place of the disk, which keeps its files. */
+  unmount(location: LocationName): void {
+    if (this.#unmounted.has(location)) return;
+
+    execFileSync('mount', ['--bind', mkdtempSync(this.#trial.path('bare-')), this.paths[location]]);
+    this.#unmounted.add(location);
+  }
+
+  mount(location: LocationName): void {
+    if (this.#unmounted.delete(location)) execFileSync('umount', ['--lazy', this.paths[location]]);
+  }
+
+  /** Takes a snapshot of the location. The returned function goes back to it. */
+  remember(location: LocationName): () => void {
+    const snapshot = mkdtempSync(this.#trial.path('snapshot-'));
+    cpSync(this.paths[location], snapshot, { recursive: true });
+
+    return () => {
+      this.mount(location);
+      this.empty(location);
+      cpSync(snapshot, this.paths[location], { recursive: true });
+    };
+  }
+
+  empty(location: LocationName): void {
     const path = this.paths[location];
     for (const name of readdirSync(path)) rmSync(join(path, name), { recursive: true });
   }

@@ -224,6 +224,12 @@ describe('the periodic compaction, while the archive fails,', () => {
   it.for([
     { does: 'keeps what is not archived', part: 0.7, archive: { lagMs: 60_000 }, to: 30_000 },
     { does: 'passes what is in the spool', part: 0.1, archive: { spooledRevision: '35000' }, to: 35_000 },
+    {
+      does: 'passes what only the copy has near the quota',
+      part: 0.85,
+      archive: { isUnlocked: true, lagMs: 10_000 },
+      to: 40_000,
+    },
     { does: 'waits briefly near the quota', part: 0.85, archive: { lagMs: 9_000 }, to: 30_000 },
     { does: 'then passes what nobody holds', part: 0.85, archive: { lagMs: 10_000 }, to: 40_000 },
   ])('$does', ({ part, archive, to }) => {
@@ -233,6 +239,14 @@ describe('the periodic compaction, while the archive fails,', () => {
     world.expiredRevision = '40000';
     world.step();
     expect(compactions(world)).toEqual([to]);
+  });
+
+  it('keeps what the copy has got without the lock', () => {
+    const world = wholeWorld();
+    world.archive = { archivedRevision: '35000', verifiedFull: null, isUnlocked: true, lagMs: 60_000 };
+    world.expiredRevision = '40000';
+    world.step();
+    expect(compactions(world)).toEqual([]);
   });
 });
 

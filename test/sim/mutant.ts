@@ -58,6 +58,10 @@ export interface Modules {
   };
   'src/follower/follower-host.ts': { withCheckedFulls(context: unknown, opened: object): object };
   'src/backup/archiver/spool-files.ts': typeof import('../../src/backup/archiver/spool-files.ts');
+  'src/backup/archiver/spooler.ts': {
+    chooseStart(options: { readonly revision: bigint }, files: unknown, bookmark: object | null): unknown;
+  };
+  'src/follower/unlocked-copy.ts': { assertContinued(): Promise<void>; findRival(): Promise<string | null> };
   'src/archiving/stale-spool.ts': typeof import('../../src/archiving/stale-spool.ts');
   'src/follower/standby-check.ts': { findRefusal(): Error | null };
   'src/framework/mesos/maintenance-window.ts': typeof import('../../src/framework/mesos/maintenance-window.ts');

@@ -48,6 +48,17 @@ export function isOfEpoch(name: EpochName, { archiveId, epoch, clusterId }: Stre
   return archiveId === name.archiveId && epoch === name.epoch && clusterId === name.clusterId;
 }
 
+/** Returns the newest of the epoch's files that has more than proofs. */
+export function findLastStretch(
+  files: readonly FoundFile[],
+  { archiveId, epoch }: Omit<EpochName, 'clusterId'>,
+): Stretch | undefined {
+  return files
+    .flatMap(({ stretch }) => stretch ?? [])
+    .filter((stretch) => stretch.archiveId === archiveId && stretch.epoch === epoch)
+    .findLast(({ gap, after, last }) => gap !== null || after < last);
+}
+
 /** Whether a log that ends at `end` may take the stretch, unless their writes differ. */
 export function mayJoin({ joinsAfter }: Stretch, end: bigint): boolean {
   return joinsAfter === undefined || end > joinsAfter;

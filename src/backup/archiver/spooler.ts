@@ -9,7 +9,14 @@ import { LogQueue } from './log-queue.ts';
 import { RevisionPoller } from './revision-poller.ts';
 import { RevisionWatcher, type RevisionWatcherOptions } from './revision-watcher.ts';
 import { Spool, type SpoolStorage } from './spool.ts';
-import { type EpochName, type FoundFile, isOfEpoch, readSpoolFiles, UNLOCKED_WRITER } from './spool-files.ts';
+import {
+  type EpochName,
+  type FoundFile,
+  findLastStretch,
+  isOfEpoch,
+  readSpoolFiles,
+  UNLOCKED_WRITER,
+} from './spool-files.ts';
 
 export interface SpoolerOptions
   extends Pick<RevisionWatcherOptions, 'members' | 'connect'>,
@@ -162,13 +169,13 @@ export class Spooler {
 function ignore(): void {}
 
 function chooseStart(
-  { revision }: SpoolerOptions,
+  { epoch, revision }: SpoolerOptions,
   files: readonly FoundFile[],
   bookmark: Bookmark | null,
 ): Start {
   const logged = BigInt(bookmark?.revision ?? 0);
-  const stretch = files.at(-1)?.stretch;
-  if (stretch != null && stretch.last >= logged) {
+  const stretch = findLastStretch(files, epoch);
+  if (stretch !== undefined && stretch.last >= logged) {
     const { last, joinsAfter = 0n } = stretch;
     const mark = files.findLast((file) => file.mark !== null)?.mark;
     return {

@@ -1,64 +1,20 @@
 import { retentionKey } from '../../../src/backup/format/object-keys.ts';
 import { assert } from '../../../src/base/assert.ts';
-import type { History } from './followed-etcd.ts';
+import {
+  awaitTakeover,
+  compact,
+  EVENTS,
+  emptyEtcd,
+  type Fault,
+  RENEW_MS,
+  replaceHistory,
+  restoreUnseen,
+  SPOOL_MS,
+  TAKEOVER_MS_MAX,
+} from './etcd-events.ts';
 import { FollowerProcess } from './follower-process.ts';
 import type { FollowerWorld } from './follower-world.ts';
-
-/** It begins when `writer` has caught up. What it leaves stopped, frozen or cut off is mended after it. */
-type Fault = (world: FollowerWorld, writer: FollowerProcess) => Promise<void>;
-
-/** A standby takes over after 45 s without a sign of life. */
-const TAKEOVER_MS_MAX = 120_000;
-/** Long enough for a writer to store its Raft position, even in a bucket. */
-const RENEW_MS = 25_000;
-const SPOOL_MS = 25_000;
-
-function replaceHistory(world: FollowerWorld, history: History, how: string): void {
-  world.say(`${how}: ${history.name} begins at revision ${history.store.revision}`);
-  world.checks.replacements += 1;
-  world.etcd.serve(history);
-}
-
-/** Restores a cluster so young that its new Raft position has caught up before any follower looks. */
-function restoreUnseen(world: FollowerWorld, revision: number, writes: number): void {
-  const { etcd } = world;
-  const { term, index } = etcd.current;
-
-  replaceHistory(world, Object.assign(etcd.createRestored(revision), { term, index }), 'an unseen restore');
-  etcd.write(writes);
-}
-
-function emptyEtcd(world: FollowerWorld): void {
-  const { etcd, checks } = world;
-  checks.expectPin(etcd.current, etcd.revision);
-  replaceHistory(world, etcd.createEmpty(), 'the data directories are deleted');
-}
-
-function compact(world: FollowerWorld, revision: number): void {
-  if (revision > world.etcd.revision) return;
-
-  world.say(`a compaction at revision ${revision} of ${world.etcd.revision}`);
-  world.etcd.compact(revision);
-}
-
-/** What can happen to etcd as a whole. */
-const EVENTS: readonly ((world: FollowerWorld, snapshot: number) => void)[] = [
-  (world) => {
-    const { current } = world.etcd;
-    world.say('a restart, or --force-new-cluster');
-    current.term += 1;
-    current.index += 3;
-    world.etcd.serve(current);
-  },
-  (world, snapshot) => replaceHistory(world, world.etcd.createRestored(snapshot), 'a restore'),
-  (world, snapshot) => restoreUnseen(world, snapshot, world.random.integer(0, 20)),
-  (world, snapshot) => {
-    const history = world.etcd.createRestored(snapshot);
-    world.etcd.bump(history);
-    replaceHistory(world, history, 'a restore with --bump-revision');
-  },
-  (world) => replaceHistory(world, world.etcd.createEmpty(), 'the data directories are deleted'),
-];
+import { OUTAGE_FAULTS } from './outage-faults.ts';
 
 /** What the followers suffer meanwhile. */
 const ABSENCES: Readonly<Record<string, (world: FollowerWorld, follower: FollowerProcess) => void>> = {
@@ -105,15 +61,6 @@ const changeEtcd: Fault = async (world, writer) => {
   await world.run(15_000, 2);
 };
 
-/** Lets a standby take over from a writer that is away, if there is one. */
-async function awaitTakeover(world: FollowerWorld, writer: FollowerProcess): Promise<void> {
-  if (world.followers.length === 1) return;
-
-  const hasTakenOver = (): boolean => world.writers.some((other) => other !== writer);
-  await world.runUntil('F4: a standby takes over', hasTakenOver, TAKEOVER_MS_MAX);
-  await world.run(5_000);
-}
-
 /** Takes enough full backups for retention to push out all earlier ones. */
 export async function pushOutBackups(world: FollowerWorld): Promise<void> {
   for (const pauseMs of [3_000, 31_000, 8_000]) {
@@ -124,6 +71,7 @@ export async function pushOutBackups(world: FollowerWorld): Promise<void> {
 
 export const FOLLOWER_FAULTS: Readonly<Record<string, Fault>> = {
   'etcd changes': changeEtcd,
+  ...OUTAGE_FAULTS,
 
   'restore behind a compaction': async (world) => {
     const { etcd, random } = world;

@@ -3,7 +3,9 @@ import { createChance } from '../prng.ts';
 import type { Outcome, ScenarioOptions } from '../scenario.ts';
 import { FOLLOWER_FAULTS, pushOutBackups } from './follower-faults.ts';
 import { FollowerWorld } from './follower-world.ts';
+import { OUTAGE_FAULTS } from './outage-faults.ts';
 
+const COMMON_FAULTS = ['etcd changes', 'etcd changes', 'restart in an outage'];
 const FAULT_NAMES = Object.keys(FOLLOWER_FAULTS);
 
 /** The scenario `follower`, which has no Mesos and no scheduler. With `fault`, it has two followers and only that fault. */
@@ -12,11 +14,11 @@ export async function runFollowers(options: ScenarioOptions): Promise<Outcome> {
   const random = createChance(seed).stream('world');
   const members = random.pick([1, 3]);
   const followers = fault === undefined ? random.integer(1, 3) : 2;
-  const hasCopy = random.chance(0.3);
+  const hasCopy = random.chance(0.3) || (fault !== undefined && fault in OUTAGE_FAULTS);
   const world = new FollowerWorld({ ...options, members, followers, hasCopy });
   world.say(`${members} members, ${followers} followers, an archive${hasCopy ? ' with a copy' : ''}`);
 
-  const pickFault = (): string => (random.chance(0.5) ? 'etcd changes' : random.pick(FAULT_NAMES));
+  const pickFault = (): string => random.pick(random.pick([COMMON_FAULTS, FAULT_NAMES]));
   const faults = fault === undefined ? Array.from({ length: random.integer(1, 4) }, pickFault) : [fault];
 
   let failure: string | null = null;

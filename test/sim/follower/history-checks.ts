@@ -69,6 +69,12 @@ export class HistoryChecks {
     return Math.max(0, ...restorables.filter((one) => one.epoch === epoch).map(({ to }) => to));
   }
 
+  async hasLogged({ storage }: SimArchive, number: number, revision: number): Promise<boolean> {
+    const archive = await open(clone(storage));
+    const epoch = (await listEpochs(archive, signal)).find(({ document }) => document.epoch === number);
+    return epoch !== undefined && (await readWrites(archive, epoch)).has(revision);
+  }
+
   /** Throws at the first violation. The followers must have caught up with `current`. */
   async assertAtEnd(places: SimArchive, current: History): Promise<void> {
     const last = this.record(places);

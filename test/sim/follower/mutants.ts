@@ -74,6 +74,35 @@ const BUGS: readonly Mutant[] = [
     replace: { 'src/backup/archiver/spool-files.ts': { selectAfter: () => () => [] } },
   },
   {
+    name: 'unlocked-spool-joins-unseen',
+    about: 'what was spooled without the lock joins a log with which it shares no write (F11)',
+    fault: 'restore in an outage',
+    replace: { 'src/backup/archiver/spool-files.ts': { mayJoin: () => () => true } },
+  },
+  {
+    name: 'unlocked-feed-compares-nothing',
+    about: 'a follower without the lock feeds the second location from a restored etcd (F11)',
+    fault: 'restore in an outage',
+    replace: { 'src/follower/unlocked-copy.ts': { assertContinued: () => () => Promise.resolve() } },
+  },
+  {
+    name: 'unlocked-feed-sees-no-rival',
+    about: 'a follower that was replaced during its absence feeds the second location (F11)',
+    fault: 'replaced in an outage',
+    replace: { 'src/follower/unlocked-copy.ts': { findRival: () => () => Promise.resolve(null) } },
+  },
+  {
+    name: 'unlocked-spool-forgets-bookmark',
+    about: 'a follower without the lock does not know where its log ends (F11)',
+    fault: 'restart in an outage',
+    replace: {
+      'src/backup/archiver/spooler.ts': {
+        chooseStart: (original) => (options, files, bookmark) =>
+          original(options, files, bookmark && { ...bookmark, revision: String(options.revision) }),
+      },
+    },
+  },
+  {
     name: 'follower-fences-once',
     about: 'what a frozen writer appends after its successor has checked the history still counts (F4)',
     fault: 'late append',
