@@ -42,7 +42,8 @@ test('every object of every default kind equals what kubectl gets', async (conte
   const served = (await trial.shell('kubectl api-resources --verbs list --output name')).trim().split('\n');
   const resources = served.filter((name) => !NOT_STORED.includes(name));
   const at = await trial.archived();
-  const ours = await get(trial, `--prefix /registry/ --at ${at} -o json --show-managed-fields`);
+  const key = `--encryption-provider-config ${trial.secrets}/encryption.key`;
+  const ours = await get(trial, `--prefix /registry/ --at ${at} -o json --show-managed-fields ${key}`);
   expect(ours.code, ours.stderr).toBe(0);
   const byUid = new Map(itemsIn(ours.stdout).map((item) => [item.metadata.uid, item]));
 

@@ -35,7 +35,10 @@ async function deleteAfterSnapshot(context: TestContext): Promise<Accident> {
   const variables = Object.entries(trial.environment).map(([name, value]) => `${name}=${quote(value)}`);
   const program = [...variables, quote(process.execPath), quote(PROGRAM)].join(' ');
   const shell = (commands: string): Promise<string> => {
-    const lines = commands.replaceAll('--config ~/etcd', '--yes').replace(/^etcd-mesos/gm, program);
+    const lines = commands
+      .replaceAll('--config ~/etcd', '--yes')
+      .replace('-o yaml', `-o yaml --encryption-provider-config ${trial.secrets}/encryption.key`)
+      .replace(/^etcd-mesos/gm, program);
     return trial.shell(`cd ${quote(trial.directory)}\n${lines}`);
   };
   return { before, shell };

@@ -24,6 +24,8 @@ export interface UndoTrial extends Pick<ControlPlane, 'api' | 'pids'> {
   readonly etcd3: Etcd3;
   /** For volumes. */
   readonly directory: string;
+  /** The keys and certificates of the control plane. */
+  readonly secrets: string;
   /** Lets a command find the archive and the scheduler. */
   readonly environment: Readonly<Record<string, string>>;
   /** Waits until everything so far is archived, and returns the revision. */
@@ -81,11 +83,13 @@ export async function startUndoTrial(context: TestContext, options: Options): Pr
   const start = (): Promise<ControlPlane> =>
     startControlPlane(context, app, { directory: trial.directory, secrets, dnsServer });
   let plane = await start();
-  const { api, apiUrl, pids } = plane;
+  const { api, pids } = plane;
 
   const kubeconfig = join(secrets, 'local.yaml');
   const admin = readFileSync(join(secrets, 'admin.yaml'), 'utf8');
-  writeFileSync(kubeconfig, admin.replace(/https:\/\/[\w.:-]+/, apiUrl), { mode: 0o600 });
+  const pointKubectl = (): void =>
+    writeFileSync(kubeconfig, admin.replace(/https:\/\/[\w.:-]+/, plane.apiUrl), { mode: 0o600 });
+  pointKubectl();
   const env = {
     PATH: `${KUBERNETES_DIR}:${process.env['PATH']}`,
     HOME: trial.directory,
@@ -104,6 +108,7 @@ export async function startUndoTrial(context: TestContext, options: Options): Pr
     pids,
     etcd3,
     directory,
+    secrets,
     environment: {
       ETCD_MESOS_ARCHIVE: trial.archive,
       ETCD_MESOS_SCHEDULER: trial.apiUrl,
@@ -120,6 +125,7 @@ export async function startUndoTrial(context: TestContext, options: Options): Pr
       await plane.kill();
       writeEncryption(trial.directory, encryption);
       plane = await start();
+      pointKubectl();
       return plane.api;
     },
   };

@@ -41,15 +41,17 @@ export async function printObjects(
 }
 
 async function* decoded(
-  { keys, etcdPrefixes }: SelectedKeys,
+  { keys, scope, etcdPrefixes }: SelectedKeys,
   decryption: Decryption | null,
 ): AsyncGenerator<JsonObject> {
   let problems = 0;
   let needsKeys = false;
   const report = (key: Buffer, problem: string): void => {
     problems += 1;
-    process.exitCode = 1;
     const isObject = objectKeyOf(key, etcdPrefixes) !== null;
+    // Below a prefix lie other keys too, such as the claim of our own control plane.
+    if (isObject || scope.kind === 'key') process.exitCode = 1;
+
     const name = isObject ? printable(keyText(key.toString(), etcdPrefixes)) : bytesText(key);
     if (problems <= NAMED_MAX) remark(`${name} ${printable(problem)}.`);
   };
@@ -70,7 +72,9 @@ async function* decoded(
   if (problems > NAMED_MAX)
     remark(`Also left out or incomplete: ${countOf(problems - NAMED_MAX, 'further key')}.`);
   if (needsKeys)
-    remark('To decrypt, add --encryption-provider-config with the file that kube-apiserver has there.');
+    remark(
+      'To decrypt, add --encryption-provider-config with the file that kube-apiserver has there, or with the encryption.key of our package.',
+    );
 }
 
 async function* shown(objects: AsyncIterable<JsonObject>, flags: ObjectFlags): AsyncGenerator<JsonObject> {

@@ -4,12 +4,11 @@ import { countOf } from '../../base/quantities.ts';
 import { encodeFields } from '../../etcd/protobuf.ts';
 import type { DiskKeys, DiskRequest } from '../../runtime/recovery/disk-keys.ts';
 import type { Entry } from '../../undo/history/entry.ts';
-import { findScope, type GivenScope } from '../../undo/history/history.ts';
+import type { GivenScope } from '../../undo/history/history.ts';
 import type { PastKeys } from '../../undo/history/keys-at.ts';
-import { findSnapshotScope } from '../../undo/history/snapshot.ts';
 import type { FormatFlags, GetFlags } from './history-flags.ts';
-import { pointText } from './history-text.ts';
-import { printAll, reading, readingSnapshot, remark, remarkOnEnd, remarkOnEpochs } from './stream-output.ts';
+import { remarkOnAbsent, withSelectedKeys } from './selected-keys.ts';
+import { printAll, remark } from './stream-output.ts';
 
 /** The parts of one of etcdctl's formats for a RangeResponse. The archive does not know a member ID or a Raft term. */
 interface Format {
@@ -20,27 +19,10 @@ interface Format {
 
 /** Runs `etcd-mesos backup get`. */
 export async function printKeys(given: GivenScope, flags: GetFlags): Promise<void> {
-  if (flags.snapshot !== undefined) return await printSnapshotKeys(flags.snapshot, given, flags);
-
-  await reading(flags, async (history) => {
-    await remarkOnEpochs(history, [flags.at], flags);
-    const plan = await history.plan(flags.at, flags.epoch);
-    const { selection } = await findScope(given, history, { ...plan, needsPrefixes: false });
-    const keys = await history.keysAt(plan, selection);
-    const { clusterId } = plan.ancestry.epoch.document;
-    await printAll(partsOf(keys, { clusterId, revision: plan.revision }, flags));
-    await remarkOnEnd(history, plan);
-    remarkOnCount(keys, pointText(plan), flags);
-  });
-}
-
-async function printSnapshotKeys(location: string, given: GivenScope, flags: GetFlags): Promise<void> {
-  await readingSnapshot({ location, moment: flags.at, workDir: flags.workDir }, async (snapshot) => {
-    const { selection } = await findSnapshotScope(given, snapshot, false);
-    const keys = await snapshot.keys(selection);
-    // A snapshot does not have the ID of its cluster.
-    await printAll(partsOf(keys, { clusterId: '0', revision: snapshot.revision }, flags));
-    remarkOnCount(keys, pointText(snapshot), flags);
+  await withSelectedKeys(given, flags, async (selected) => {
+    await printAll(partsOf(selected.keys, selected, flags));
+    await remarkOnAbsent(selected);
+    remarkOnCount(selected.keys, selected.point, flags);
   });
 }
 

@@ -108,7 +108,8 @@ function addObjectFormats(command: Command): Command {
 }
 
 function decryptionOption(): Option {
-  const about = 'The file with kube-apiserver’s keys, to show the objects that it has encrypted';
+  const about =
+    'kube-apiserver’s file of that name, or our package’s encryption.key, to show encrypted objects';
   return new Option('--encryption-provider-config <file>', about).argParser(parsePath);
 }
 

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import { parseDocument } from 'yaml';
 import { z } from 'zod';
 import { OperatorError } from '../../base/errors.ts';
@@ -10,7 +11,13 @@ const configSchema = z.object({
   resources: z.array(z.object({ providers: z.array(z.looseObject({})) })),
 });
 
-/** Reads the file that kube-apiserver takes in `--encryption-provider-config`. No message quotes it. */
+/** examples/kubernetes/control-plane.sh makes this of `encryption.key`, in a file that the operator never has. */
+function packageKeyOf(base64: string): EncryptionKey {
+  const name = hash('sha256', base64).slice(0, 16);
+  return { provider: 'secretbox', name, secret: Buffer.from(base64, 'base64') };
+}
+
+/** Reads kube-apiserver's `--encryption-provider-config`, or our package's `encryption.key`. No message quotes it. */
 export async function readEncryptionConfig(file: string): Promise<Decryption> {
   const refuse = (problem: string): never => {
     throw new OperatorError(`${file} ${problem}`, {
@@ -19,8 +26,11 @@ export async function readEncryptionConfig(file: string): Promise<Decryption> {
     });
   };
 
+  const text = await readTextFile(file);
+  if (/^[A-Za-z0-9+/]{43}=$/.test(text.trim())) return { file, keys: [packageKeyOf(text.trim())] };
+
   // With this schema every scalar is text, also a key whose name is a number.
-  const document = parseDocument(await readTextFile(file), { schema: 'failsafe' });
+  const document = parseDocument(text, { schema: 'failsafe' });
   const [error] = document.errors;
   if (error !== undefined) refuse(`is not valid YAML, in line ${error.linePos?.[0].line ?? 1}`);
 
