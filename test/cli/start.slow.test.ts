@@ -91,6 +91,29 @@ test.for(['bare', 'framed'] as const)(
   },
 );
 
+test('an installed service is not replaced with a path that it would refuse', async () => {
+  const { read, replace, cli } = await onDcos();
+  expect((await cli('start')).code).toBe(0);
+  const installed = read('stored');
+
+  replace('etcd/options.json', /("archive": "[^"]+)/, `$1/$\{CLUSTER}`);
+  for (const command of ['start', 'check'])
+    expect(await cli(command)).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining('no shell has replaced'),
+    });
+  expect(read('stored')).toBe(installed);
+});
+
+test('a variable in marathon.json that the scheduler refuses is found before Marathon is asked', async (context) => {
+  skipWithout(context, 'curl');
+  const { replace, cli } = await newDirectory('--run-with=marathon', '--artifact-image=image');
+  replace('etcd/marathon.json', '"env": {', '"env": { "NODE_COUNT": "3", "NODE_MEM": "4096",');
+
+  const { code, stderr } = await cli('start', '--marathon=http://127.0.0.1:1');
+  expect([code, stderr]).toEqual([2, expect.stringContaining('NODE_MEM')]);
+});
+
 test('init and start name the option that the DC/OS package refuses', async () => {
   const { at, replace, cli } = await onDcos();
   const refusal = 'service.name (--framework-name) is "d", which the DC/OS package refuses';

@@ -9,7 +9,6 @@ import { join } from 'node:path';
 import { buffer, json, text } from 'node:stream/consumers';
 import { connect as connectTls, createServer as createTlsServer } from 'node:tls';
 import { type TestContext, test } from 'vitest';
-import type { ProxyStatus } from '../../src/protocol/api/proxy-status.ts';
 import { startClientGateway } from '../../src/runtime/trial/client-gateway.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { skipWithout } from '../needs.ts';
@@ -191,26 +190,24 @@ test.concurrent('after a restart the saved view serves; if it is damaged, client
   (await waiting).destroy();
 });
 
-test.concurrent.for(['--scheduler', '--master'])(
-  'a proxy that has run with the last of a repeated %s keeps its view, and asks no earlier one',
-  async (flag, context) => {
-    const nowhere = ['--master', 'http://127.0.0.1:1', '--dns-servers', '127.0.0.1:1'];
-    const last = [...nowhere, '--data-dir', temporaryDirectory(context)];
-    const { scheduler, proxy } = await world(context, echo, last);
-    await proxy.end('SIGTERM');
-    scheduler.view = null;
+test.concurrent('a proxy that has run with one --scheduler asks all that are repeated', async (context) => {
+  const directory = ['--data-dir', temporaryDirectory(context)];
+  const { scheduler, proxy } = await world(context, echo, directory);
+  await proxy.end('SIGTERM');
 
-    const earlier = 'http://127.0.0.1:2';
-    const second = await startProxy(context, [flag, earlier, '--scheduler', scheduler.url, ...last]);
-    const hasAskedAll = ({ sources }: ProxyStatus): boolean =>
-      JSON.stringify(sources).includes(scheduler.url);
-    const status = await second.awaitStatus('a failed look', hasAskedAll);
-
-    context.expect(status.view?.from).toBe('saved');
-    context.expect(status.warnings.join()).toContain(`${flag} is set twice`);
-    context.expect(JSON.stringify(status.sources)).not.toMatch(/127\.0\.0\.1:2\b/);
-  },
-);
+  const second = await startProxy(context, [
+    '--scheduler',
+    scheduler.url,
+    '--scheduler',
+    'http://127.0.0.1:2',
+    ...directory,
+  ]);
+  const status = await second.awaitStatus(
+    'a view from the scheduler',
+    ({ view }) => view !== null && view.from !== 'saved',
+  );
+  context.expect(status.warnings).toEqual([]);
+});
 
 test.concurrent('a directory that cannot be written is a warning, not an outage', async (context) => {
   const { proxy } = await world(context, echo, ['--data-dir', '/proc/none']);

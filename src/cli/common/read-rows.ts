@@ -42,12 +42,19 @@ export function readRows(
     const entry = entries.get(row.key);
     if (entry === undefined) continue;
 
-    const isOff =
-      isDeclined(row.key, entry.value) || (row.spec.kind === switchKind && entry.value === 'false');
-    if (isOff && entry.source !== 'flag') continue;
+    // A typed archive is opened whatever its name, and no other one in its place.
+    const isTyped = entry.source === 'flag';
+    const isSwitch = row.spec.kind === switchKind;
+    const isOff = isSwitch
+      ? entry.value === 'false'
+      : isDeclined(row.key, entry.value) && !(isTyped && row.key === 'archive');
+    if (isOff && !isTyped) continue;
 
-    const value = row.spec.kind === switchKind ? true : entry.value;
-    command.setOptionValueWithSource(row.attributeName(), isOff ? undefined : value, SOURCES[entry.source]);
+    command.setOptionValueWithSource(
+      row.attributeName(),
+      isOff ? undefined : isSwitch || entry.value,
+      SOURCES[entry.source],
+    );
   }
 
   // A shell has variables for other commands too, and a proxy's clients depend on it. So a name stops neither.

@@ -5,6 +5,7 @@ import { responseExcerpt } from '../../base/printable-text.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import { MARATHON_FILE } from '../../protocol/marathon-file.ts';
 import { isValues, type Values } from '../../protocol/options/directory-options.ts';
+import { givenOptions } from '../../protocol/options/option-sources.ts';
 import { FINGERPRINT_VARIABLE } from '../../protocol/options/package-app.ts';
 import { appSchema, appsSchema } from '../../runtime/http/marathon.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
@@ -69,6 +70,9 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
   const inspect: Platform['inspect'] = async (wanted) => {
     const stored = await readGenerated(file);
     const app = withFieldsLabel(withIdentity({ ...marathonAppOf(wanted, stored), id }, wanted));
+    // The operator may have added a variable that the scheduler refuses.
+    givenOptions({ argv: [], environment: settingsOf(partOf(app, 'env')), file: null });
+
     const answer = await read();
     const old = answer && partOf(answer, 'app');
     const changes = old === null ? [] : changesOf(old, app);

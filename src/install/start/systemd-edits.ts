@@ -80,8 +80,8 @@ export async function fitUnit({
 }
 
 /** Finds the directory's values that the environment keeps from taking effect (rule H9). */
-function judgeEnvironment(
-  { role, service }: Unit,
+export function judgeEnvironment(
+  { role, service }: Pick<Unit, 'role' | 'service'>,
   values: Settings,
   variables: Settings,
   oneStartText: string,
