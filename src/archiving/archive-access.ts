@@ -1,7 +1,8 @@
-import type { ArchiverOptions } from '../backup/archiver/archiver.ts';
 import type { ArchiverLimits } from '../backup/archiver/archiver-limits.ts';
+import type { ArchiverSource } from '../backup/archiver/archiver-options.ts';
 import type { SpoolStorage } from '../backup/archiver/spool.ts';
 import type { Archive } from '../backup/log/archive.ts';
+import type { UpkeepPolicy } from '../backup/pass/upkeep-state.ts';
 import type { WorkDirectory } from '../backup/restore/work-directory.ts';
 import type { ArchiveStore } from '../backup/store/store-port.ts';
 import type { Rest } from '../backup/upkeep/pace.ts';
@@ -32,7 +33,7 @@ export interface PlaceAccess {
   /** What the options say to keep. It is stored in the place, for every later pruning. */
   readonly policy?: AskedRetention;
   /** Verifies a new full backup. */
-  readonly testRestore: ArchiverOptions['testRestore'];
+  readonly testRestore: UpkeepPolicy['testRestore'];
   /** Lends a work directory with room for one file of this size, or rejects if the disk lacks it. */
   readonly withScratch?: <T>(sizeBytes: number, use: (work: WorkDirectory) => Promise<T>) => Promise<T>;
   /** Test-restores the archive and checks the data against the recorded hashes. `null` disables verification. */
@@ -57,9 +58,9 @@ export interface ArchiveAccess extends PlaceAccess {
   /** Set if routine work yields to clients. */
   readonly isPaced?: true;
   /** Takes what the store cannot keep up with, and the snapshot that a backlog is read from. */
-  readonly createSnapshotFile?: ArchiverOptions['createSnapshotFile'];
+  readonly createSnapshotFile?: ArchiverSource['createSnapshotFile'];
   /** Connects to a member's client port. */
-  readonly connect: ArchiverOptions['connect'];
+  readonly connect: ArchiverSource['connect'];
   /**
    * Opens the spool, which buffers data while the store is unavailable. Resolves with `null` if data is buffered only
    * in memory. Rejects with an `ArchiveStoreError`.

@@ -1,9 +1,9 @@
 import { ARCHIVER_LIMITS } from '../backup/archiver/archiver-limits.ts';
 import type { ArchiverStatus } from '../backup/archiver/archiver-status.ts';
-import type { KnownFull } from '../backup/archiver/full-taker.ts';
 import { reportIfUnresponsive } from '../backup/archiver/store-retry.ts';
 import { ArchiveError, isMissing } from '../backup/errors.ts';
 import type { Archive } from '../backup/log/archive.ts';
+import type { KnownFull } from '../backup/pass/upkeep-status.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../backup/store/store-port.ts';
 import { backoffMs } from '../base/backoff.ts';
 import { hasCode } from '../base/errors.ts';

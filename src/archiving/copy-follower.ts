@@ -1,9 +1,9 @@
-import { Pruner } from '../backup/archiver/pruner.ts';
-import { RestoreTester, type RestoreTesterStatus } from '../backup/archiver/restore-tester.ts';
 import { Copier } from '../backup/copy/copier.ts';
 import { openCopy } from '../backup/copy/open-copy.ts';
-import { type Archive, openArchive } from '../backup/log/archive.ts';
+import { type Archive, type Epoch, openArchive } from '../backup/log/archive.ts';
 import type { Full } from '../backup/log/full.ts';
+import { UpkeepPass } from '../backup/pass/upkeep-pass.ts';
+import type { UpkeepStatus } from '../backup/pass/upkeep-status.ts';
 import { lossOfNewest } from '../backup/upkeep/lost-full.ts';
 import { describeError } from '../base/errors.ts';
 import { isInUse, type PublishedCopy } from '../protocol/api/archive-view.ts';
@@ -18,7 +18,7 @@ export interface CopyProgress extends Pick<PublishedCopy, 'state' | 'problem'> {
   /** See `copiedRevision`. */
   readonly revision: bigint;
   readonly lastFull: Full | null;
-  readonly tests: RestoreTesterStatus | undefined;
+  readonly tests: UpkeepStatus | undefined;
 }
 
 /** The pause between two rounds is a multiple of the last one's duration, because the archiver shares the processor. */
@@ -28,7 +28,7 @@ const ALL_MS = 60_000;
 /** A round that reads a bucket costs as much as four segments. Steady writes get one for this many, after a first few. */
 const BUCKET_ROUNDS = { segments: 16, few: 30, allMs: 10 * 60_000 };
 const AFTER_CHANGE_MS = 10_000;
-const CATCH_UP_MS = 5 * 60_000;
+const UPKEEP_LIMITS = { logBytesPerFull: null, testCatchUpMs: 5 * 60_000 };
 const DAMAGE_REPORTED_MAX = 20;
 const WAS_EMPTY = 'it was empty, and is being filled again. If it is a mount point, check that it is mounted';
 
@@ -38,8 +38,7 @@ export class CopyFollower {
   readonly #first: Role;
   #state: 'starting' | 'following' = 'starting';
   #copier: Copier | null = null;
-  #pruner: Pruner | null = null;
-  #tests: { readonly epoch: number; readonly tester: RestoreTester; readonly stop: AbortController } | null =
+  #upkeep: { readonly epoch: number; readonly pass: UpkeepPass; readonly stop: AbortController } | null =
     null;
   readonly #damage = new Set<string>();
   #news = { full: false, damage: false };
@@ -52,20 +51,21 @@ export class CopyFollower {
   progress(): CopyProgress {
     const current = this.#copier?.current;
     const epoch = current?.epoch.document.epoch;
+    const upkeep = this.#upkeep?.pass.status();
     return {
       state: this.#state,
-      problem: this.#pruner?.problem ?? null,
+      problem: upkeep?.problem ?? null,
       epoch,
       revision: current?.revision ?? 0n,
       lastFull: current?.newestFull ?? null,
-      tests: this.#tests?.epoch === epoch ? this.#tests?.tester.status() : undefined,
+      tests: this.#upkeep?.epoch === epoch ? upkeep : undefined,
     };
   }
 
   /** Copies until `signal` aborts. May be called again after a failure. */
   async run(signal: AbortSignal): Promise<void> {
     this.#state = 'starting';
-    const { access, passes, pace, clock, ids, log } = this.#keeper.shared;
+    const { access, passes, pace, clock, ids } = this.#keeper.shared;
     const store = await (access.openToRead?.(signal) ?? access.open(signal));
     const from = await openArchive(store, { archiveId: this.#first.progress().id, owner: null }, signal);
     const to = await this.#open(from, signal);
@@ -82,7 +82,6 @@ export class CopyFollower {
       signal,
     );
     this.#copier = copier;
-    this.#pruner = new Pruner(this.#keeper.upkeepOf(to).retain, log);
     onFull();
     let last = { archived: '', version: '', changedMs: 0, allMs: 0 };
     const { isBilled } = from.store.capabilities;
@@ -134,32 +133,31 @@ export class CopyFollower {
     if (news.damage && current?.lacksFull === true)
       askForFull(this.#keeper.shared, 'the second backup location has met damage in the archive');
     if (current === null || current.revision === 0n) return;
-    const { epoch } = current.epoch.document;
-    if (this.#tests?.epoch !== epoch || this.#tests.stop.signal.aborted) this.#startTests(to, epoch, signal);
-    else if (news.full) this.#tests.tester.retry();
-    if (news.full) this.#pruner?.soon(signal);
+
+    const isKept = this.#upkeep?.epoch === current.epoch.document.epoch && !this.#upkeep.stop.signal.aborted;
+    if (!isKept) this.#startUpkeep(to, current.epoch, signal);
+    if (!isKept || news.full) this.#upkeep?.pass.noteCopied(current.newestFull ?? null);
   }
 
-  #startTests(archive: Archive, epoch: number, ended: AbortSignal): void {
-    const { clock, log: logger } = this.#keeper.shared;
-    this.#tests?.stop.abort();
+  #startUpkeep(archive: Archive, epoch: Epoch, ended: AbortSignal): void {
+    const { shared } = this.#keeper;
+    const { clock, log: logger } = shared;
+    this.#upkeep?.stop.abort();
     const stop = new AbortController();
     ended.addEventListener('abort', () => stop.abort(), { once: true, signal: stop.signal });
-    const tester = new RestoreTester({
-      archive,
-      epoch,
-      verification: this.#keeper.upkeepOf(archive).verification,
+
+    const pass = new UpkeepPass({
+      source: null,
+      target: { archive, epoch },
+      policy: { ...this.#keeper.policyFor(archive), fullSchedule: null, testsAtOnce: true },
+      limits: UPKEEP_LIMITS,
+      onFailedTest: () => askForFull(shared, 'a test restore of the second backup location has failed'),
       clock,
       logger,
-      catchUpMs: CATCH_UP_MS,
-      testsAtOnce: true,
-      hasFull: () => true,
-      onFailure: () =>
-        askForFull(this.#keeper.shared, 'a test restore of the second backup location has failed'),
       closed: stop.signal,
     });
-    this.#tests = { epoch, tester, stop };
-    void tester.sync().then(async () => await tester.run(stop.signal));
+    this.#upkeep = { epoch: epoch.document.epoch, pass, stop };
+    void pass.run(stop.signal);
   }
 
   readonly #onDamage = (problem: string): void => {

@@ -1,18 +1,20 @@
-import { type Archiver, type ArchiverOptions, startArchiver } from '../backup/archiver/archiver.ts';
+import { type Archiver, startArchiver } from '../backup/archiver/archiver.ts';
+import type { ArchiverSource, ArchiverTarget } from '../backup/archiver/archiver-options.ts';
 import type { RestoreTest } from '../backup/catalogue/catalogue.ts';
 import type { Archive } from '../backup/log/archive.ts';
+import type { UpkeepPolicy } from '../backup/pass/upkeep-state.ts';
 import { paced } from '../backup/upkeep/pace.ts';
 import { backoffMs } from '../base/backoff.ts';
 import { orAborted, withDeadline } from '../base/deadline.ts';
 import { type Message, type MessageFields, messageFields } from '../base/message.ts';
 import type { Clock } from '../base/ports.ts';
 import type { PublishedArchive, PublishedCopy } from '../protocol/api/archive-view.ts';
+import { PLACE_WORDS } from '../reconcile/places/sight.ts';
 import { type PlaceWatch, watchPlace } from './archive-window.ts';
 import { FormatKeeper } from './format-keeper.ts';
 import type { ClusterFacts, OpenedArchive } from './host.ts';
 import { Lag } from './lag.ts';
 import { LifeKeeper } from './life-keeper.ts';
-import { Mender } from './mender.ts';
 import type { Place } from './places.ts';
 import type { KeptPlace, Progress, Shared } from './shared.ts';
 
@@ -74,7 +76,6 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
   archiver: Archiver | undefined;
   /** Against the cluster, because a writer knows only what it has received. Each epoch gets a new one. */
   lag: Lag;
-  readonly #mender: Mender;
   readonly #format: FormatKeeper;
   #turn = new AbortController();
 
@@ -84,7 +85,6 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
     this.lag = new Lag(shared.clock);
     this.watch = watchPlace(this);
     this.life = new LifeKeeper(this);
-    this.#mender = new Mender(this, this.watch);
     this.#format = new FormatKeeper(this);
     this.role = roleOf(this);
   }
@@ -123,7 +123,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
     if (isNewEpoch) this.lag = new Lag(this.shared.clock);
     this.role.afterPass(cluster, isNewEpoch);
     this.watch.tick();
-    this.#mender.tick();
+    this.#mendLoss();
     this.#format.tick();
   }
 
@@ -146,30 +146,35 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
   /** @param own what depends on the role */
   startArchiver(
     { archive, epoch, generation, restoredAt, headStart, admitFull }: OpenedArchive,
-    own: Pick<ArchiverOptions, 'spool' | 'onLocked' | 'onMissing'> & { readonly writer: string },
+    {
+      writer,
+      spool,
+      onLocked,
+      onMissing,
+    }: Pick<ArchiverTarget, 'writer' | 'spool' | 'onLocked' | 'onMissing'>,
     signal: AbortSignal,
   ): Archiver {
     signal.throwIfAborted();
-    const { access, passes, fulls, spare, pace, clock, ids, log: logger } = this.shared;
-    const [{ connect, createSnapshotFile, fullSchedule }, { testRestore, limits }] = [
-      access,
-      this.place.access,
-    ];
-    const members: ArchiverOptions['members'] = () => Promise.resolve(passes.members);
-    const restored =
-      restoredAt === undefined ? undefined : { firstRevision: restoredAt, onFirstFull: fulls.add };
-    const from = { members, connect, createSnapshotFile, spare, pace, restored, headStart, admitFull };
-    const to = { archive, epoch, generation, fullSchedule, testRestore, limits, ...this.upkeepOf(archive) };
-    const testsAtOnce = this.shared.testsAtOnce === true && restored === undefined;
-    const rest = { onLoss: this.watch.noteLoss, testsAtOnce, clock, ids, logger };
-    this.archiver = startArchiver({ ...from, ...to, ...own, ...rest }, signal);
+    const { access, passes, fulls, spare, testsAtOnce, clock, ids, log: logger } = this.shared;
+    const { connect, createSnapshotFile, fullSchedule } = access;
+    const { limits } = this.place.access;
+
+    const members: ArchiverSource['members'] = () => Promise.resolve(passes.members);
+    const source = { members, connect, spare, createSnapshotFile, restoredAt, headStart };
+    const target = { archive, epoch, generation, admitFull, writer, spool, onLocked, onMissing };
+    const firstTest = restoredAt === undefined ? { testsAtOnce } : { onFirstFull: fulls.add };
+    const policy = { ...this.policyFor(archive), ...firstTest, fullSchedule, repeats: fulls.repeats };
+
+    this.archiver = startArchiver({ source, target, policy, limits, clock, ids, logger }, signal);
     return this.archiver;
   }
 
   /** Nothing is pruned or tested in an outage, and pruning waits for a second clock (rule H2). */
-  upkeepOf(archive: Archive): Pick<ArchiverOptions, 'retain' | 'verification'> {
-    const [{ passes, pace }, { retain, verification }] = [this.shared, this.place.access];
+  policyFor(archive: Archive): Omit<UpkeepPolicy, 'fullSchedule'> {
+    const [{ passes, pace }, { retain, testRestore, verification }] = [this.shared, this.place.access];
     return {
+      testRestore,
+      pace,
       retain:
         retain &&
         (async (signal) => {
@@ -189,6 +194,18 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
           ),
       },
     };
+  }
+
+  /** Asks for a full backup for as long as the location cannot restore the present state. */
+  #mendLoss(): void {
+    const { fulls, passes, report } = this.shared;
+    if (this.watch.published()?.reachesPresent !== false || passes.calm.aborted) return;
+
+    // After a gap or a failed test, the archiver is already at it.
+    const { state, fullWanted = null } = this.progress();
+    const reason = `parts of ${PLACE_WORDS[this.place.name]} were missing`;
+    if (state === 'following' && fullWanted === null)
+      fulls.want('loss', reason, () => report('a full backup was taken', reason));
   }
 }
 

@@ -4,7 +4,7 @@ import { Pace } from '../backup/upkeep/pace.ts';
 import { isInUse, type PublishedArchive } from '../protocol/api/archive-view.ts';
 import { ArchiveRole } from './archive-role.ts';
 import { CopyRole } from './copy-role.ts';
-import type { ArchiveHost, ClusterFacts } from './host.ts';
+import type { ArchiveHost, ClusterFacts, HostPasses } from './host.ts';
 import { PlaceKeeper } from './place-keeper.ts';
 import type { ArchivingOptions, Shared } from './shared.ts';
 import { type TakenFull, VerifiedFulls } from './verified-fulls.ts';
@@ -36,7 +36,7 @@ export class Upkeep {
     const { connect, isPaced } = options.access;
     const ended = this.#ended.signal;
 
-    const fulls = new VerifiedFulls({ ...options, passes, take: this.#takeFull });
+    const fulls = this.#newFulls(passes, options.onChange);
     const members = (): string[] => passes.members.map(({ url }) => url);
     const pacing = { connect, members, isUrgent: () => passes.calm.aborted, clock: options.clock, ended };
     const pace = isPaced ? new Pace(pacing) : undefined;
@@ -71,7 +71,7 @@ export class Upkeep {
     const isNewEpoch = cluster.epoch !== (this.#epoch ?? cluster.epoch);
     this.#epoch = cluster.epoch;
 
-    if (isNewEpoch) this.shared.fulls = new VerifiedFulls({ ...this.shared, take: this.#takeFull });
+    if (isNewEpoch) this.shared.fulls = this.#newFulls(this.shared.passes, this.shared.onChange);
     for (const keeper of this.keepers) keeper.afterPass(cluster, isNewEpoch);
 
     const { spool, isAway } = this.archive.role;
@@ -93,15 +93,18 @@ export class Upkeep {
     return isInUse(this.archive.progress()) ? undefined : this.copy?.archiver;
   }
 
-  readonly #takeFull = async (reason: string): Promise<TakenFull> => {
-    const { feeder, copy } = this;
-    if (feeder !== undefined && copy !== undefined) {
-      const full = await feeder.fullNow(reason, { verify: true });
-      return { ...full, onlyIn: copy.place.access.location };
-    }
+  #newFulls(passes: HostPasses, onChange: () => void): VerifiedFulls {
+    return new VerifiedFulls({ take: this.#takeFull, archiver: () => this.#fullTaker, passes, onChange });
+  }
 
-    const archiver = this.archive.halted === null ? this.archive.archiver : undefined;
-    if (archiver !== undefined) return await archiver.fullNow(reason, { verify: true });
+  get #fullTaker(): Archiver | undefined {
+    return this.feeder ?? (this.archive.halted === null ? this.archive.archiver : undefined);
+  }
+
+  readonly #takeFull = async (reason: string): Promise<TakenFull> => {
+    const onlyIn = this.feeder && this.copy?.place.access.location;
+    const full = await this.#fullTaker?.fullNow(reason, { verify: true });
+    if (full !== undefined) return onlyIn === undefined ? full : { ...full, onlyIn };
 
     const isWaiting = this.archive.halted?.state === 'waiting';
     const why =

@@ -1,4 +1,5 @@
-import { type Archiver, type ArchiverOptions, startArchiver } from '../../src/backup/archiver/archiver.ts';
+import { type Archiver, startArchiver } from '../../src/backup/archiver/archiver.ts';
+import type { ArchiverOptions } from '../../src/backup/archiver/archiver-options.ts';
 import { type Archive, beginEpoch, createArchive, type Epoch } from '../../src/backup/log/archive.ts';
 import type { ArchiveStore } from '../../src/backup/store/store-port.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
@@ -16,31 +17,35 @@ export interface ArchiveTarget {
   readonly epoch: Epoch;
 }
 
+/** All options of an archiver, on one level. */
+export type FlatOptions = ArchiverOptions['source'] &
+  ArchiverOptions['target'] &
+  ArchiverOptions['policy'] &
+  Omit<ArchiverOptions, 'source' | 'target' | 'policy'>;
+
 /** Starts an archiver. Spooling, scheduled backups, pruning and verification are disabled by default. */
 export function archiveEtcd(
   target: ArchiveTarget,
   url: string,
-  options: Partial<ArchiverOptions>,
+  options: Partial<FlatOptions>,
   signal: AbortSignal,
 ): Archiver {
-  return startArchiver(
-    {
-      ...target,
-      generation: 1,
-      members: () => Promise.resolve([{ url }]),
-      connect: (member) => createStreamClient({ url: member }, clock, http),
-      clock,
-      ids: createSystemIds(),
-      logger: silentLogger,
-      spool: null,
-      fullSchedule: null,
-      retain: null,
-      verification: null,
-      testRestore: testRestoreInMemory,
-      ...options,
-    },
-    signal,
-  );
+  const all: FlatOptions = {
+    ...target,
+    generation: 1,
+    members: () => Promise.resolve([{ url }]),
+    connect: (member) => createStreamClient({ url: member }, clock, http),
+    clock,
+    ids: createSystemIds(),
+    logger: silentLogger,
+    spool: null,
+    fullSchedule: null,
+    retain: null,
+    verification: null,
+    testRestore: testRestoreInMemory,
+    ...options,
+  };
+  return startArchiver({ ...all, source: all, target: all, policy: all }, signal);
 }
 
 export async function createArchiveTarget(store: ArchiveStore, clusterId: string): Promise<ArchiveTarget> {

@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, onTestFinished, test } from 'vitest';
-import type { ArchiverOptions } from '../../src/backup/archiver/archiver.ts';
 import { ENDED_LEASE_TTL_SECONDS } from '../../src/backup/backend/logged-leases.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
 import { contentOf, never } from '../backup/sample-log.ts';
 import { scenarioEtcd } from '../real-etcd/binaries.ts';
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';
 import { clock, until } from '../wait.ts';
+import type { FlatOptions } from './archiving.ts';
 import { archiveEtcd, createArchiveTarget } from './archiving.ts';
 import { expectedLeases, leasesLoggedAsEnded, restoreTo } from './checks.ts';
 import { startLoneEtcd } from './lone-etcd.ts';
@@ -19,7 +19,7 @@ const TTL_SECONDS = 7200n;
 const [KEPT, REVOKED] = [1n, 2n];
 
 /** Connects to etcd, but delays every TTL request until `released` resolves. */
-function withLateTtls(released: Promise<void>): ArchiverOptions['connect'] {
+function withLateTtls(released: Promise<void>): FlatOptions['connect'] {
   return (url) => {
     const client = createStreamClient({ url }, clock);
     return {

@@ -1,9 +1,9 @@
-import type { ArchiverOptions } from '../../src/backup/archiver/archiver.ts';
 import { verifyFull } from '../../src/backup/log/full.ts';
 import { testRestore } from '../../src/backup/restore/recovery-restore.ts';
+import type { FlatOptions } from '../archive/archiving.ts';
 import { createMemoryWorkDirectory } from './memory-work-directory.ts';
 
-type TestRestore = ArchiverOptions['testRestore'];
+type TestRestore = FlatOptions['testRestore'];
 
 export const testRestoreInMemory: TestRestore = async (archive, full, signal) =>
   await testRestore(archive, full, { work: createMemoryWorkDirectory(), signal });

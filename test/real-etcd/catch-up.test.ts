@@ -1,11 +1,11 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
-import type { ArchiverOptions } from '../../src/backup/archiver/archiver.ts';
 import { planRestore } from '../../src/backup/restore/restore-plan.ts';
 import type { ArchiveStore } from '../../src/backup/store/store-port.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
 import { createSnapshotFile } from '../../src/runtime/archive/snapshot-file.ts';
+import type { FlatOptions } from '../archive/archiving.ts';
 import { archiveEtcd, createArchiveTarget } from '../archive/archiving.ts';
 import { startLoneEtcd } from '../archive/lone-etcd.ts';
 import { recordWatch } from '../archive/watch-recorder.ts';
@@ -100,7 +100,7 @@ test.for(['has no room', 'changes a byte'] as const)(
     const { directory, write, archive, expectLog, asked } = await beginAbsence(context);
     await write();
 
-    const createFile: ArchiverOptions['createSnapshotFile'] = async (sizeBytes) => {
+    const createFile: FlatOptions['createSnapshotFile'] = async (sizeBytes) => {
       const options = { stateDir: directory, archiveSpoolBytes: 0 };
       const file = await createSnapshotFile(options, fault === 'has no room' ? 2 ** 60 : sizeBytes);
       return {
@@ -131,7 +131,7 @@ async function beginAbsence(context: TestContext, binary: EtcdBinary = scenarioE
   const revision = async (): Promise<bigint> => BigInt((await etcd.client.status(never)).revision);
   const asked = { snapshots: 0, watchedFrom: [] as bigint[] };
 
-  const connect: ArchiverOptions['connect'] = (url) => {
+  const connect: FlatOptions['connect'] = (url) => {
     const client = createStreamClient({ url }, clock);
     return {
       ...client,
@@ -147,12 +147,12 @@ async function beginAbsence(context: TestContext, binary: EtcdBinary = scenarioE
   };
 
   let generation = 0;
-  const archive = (more: Partial<ArchiverOptions> = {}) => {
+  const archive = (more: Partial<FlatOptions> = {}) => {
     const stop = new AbortController();
     context.onTestFinished(() => stop.abort());
     generation += 1;
 
-    const options: Partial<ArchiverOptions> = {
+    const options: Partial<FlatOptions> = {
       generation,
       connect,
       members: async () => [{ url: etcd.url, revision: await revision() }],

@@ -30,8 +30,8 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
       'src/backup/archiver/archiver.ts': {
         startArchiver: (original) => (options, signal) => {
           const archiver = original(options, signal);
-          const fullNow = archiver.fullNow.bind(archiver);
-          archiver.fullNow = async (reason) => await fullNow(reason);
+          const request = archiver.request.bind(archiver);
+          archiver.request = (one) => request({ ...one, verify: false });
           return archiver;
         },
       },
@@ -44,7 +44,10 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     replace: {
       'src/backup/archiver/archiver.ts': {
         startArchiver: (original) => (options, signal) =>
-          original({ ...options, testRestore: testRestores().readBackOnly }, signal),
+          original(
+            { ...options, policy: { ...options.policy, testRestore: testRestores().readBackOnly } },
+            signal,
+          ),
       },
     },
   },
@@ -55,7 +58,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     replace: {
       'src/backup/archiver/archiver.ts': {
         startArchiver: (original) => (options, signal) =>
-          original({ ...options, createSnapshotFile: undefined }, signal),
+          original({ ...options, source: { ...options.source, createSnapshotFile: undefined } }, signal),
       },
     },
   },
@@ -66,11 +69,12 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     replace: {
       'src/backup/archiver/archiver.ts': {
         startArchiver: (original) => (options, signal) => {
-          const connect: typeof options.connect = (url) => ({
-            ...options.connect(url),
-            snapshot: () => options.connect(url).snapshot(signal),
+          const { source } = options;
+          const connect: typeof source.connect = (url) => ({
+            ...source.connect(url),
+            snapshot: () => source.connect(url).snapshot(signal),
           });
-          return original({ ...options, connect }, signal);
+          return original({ ...options, source: { ...source, connect } }, signal);
         },
       },
     },
@@ -134,10 +138,11 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     replace: {
       'src/backup/archiver/archiver.ts': {
         startArchiver: (original) => (options, signal) => {
-          const { archive } = options;
+          const { archive } = options.target;
           const put: ArchiveStore['put'] = async (key, content, within) =>
             await archive.store.put(key, content, { ...within, ifAbsent: false });
-          return original({ ...options, archive: { ...archive, store: { ...archive.store, put } } }, signal);
+          const target = { ...options.target, archive: { ...archive, store: { ...archive.store, put } } };
+          return original({ ...options, target }, signal);
         },
       },
     },

@@ -1,10 +1,8 @@
 import type { Clock } from '../../base/ports.ts';
-import type { ArchiveWork } from '../../protocol/api/archive-view.ts';
 import type { Gap, Proof } from '../format/documents.ts';
-import type { KnownFull } from './full-taker.ts';
-import type { RestoreTesterStatus } from './restore-tester.ts';
+import type { UpkeepStatus } from '../pass/upkeep-status.ts';
 
-export interface ArchiverStatus extends RestoreTesterStatus {
+export interface ArchiverStatus extends UpkeepStatus {
   /** `away` means that the archive store is unavailable. */
   readonly state: 'starting' | 'following' | 'no-member' | 'away' | 'ended';
   /** The latest revision that is durably stored in the archive. */
@@ -21,12 +19,6 @@ export interface ArchiverStatus extends RestoreTesterStatus {
   readonly spooledRevision?: bigint | undefined;
   /** The latest log gaps that this archiver has detected. */
   readonly gaps: readonly Gap[];
-  readonly lastFull: KnownFull | null;
-  /** The reason why a full backup is needed, or `null` if no backup is needed. */
-  readonly fullWanted: string | null;
-  /** When the next scheduled full backup is due (a past time if overdue), or `null` if there is no schedule. */
-  readonly nextFullAtMs: number | null;
-  readonly work?: ArchiveWork | undefined;
   readonly lastProof: Proof | null;
   readonly memberUrl: string | null;
   /** A human-readable description of the current problem, or `null` if the archiver is healthy. */

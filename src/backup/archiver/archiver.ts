@@ -1,29 +1,34 @@
+import { orAborted } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
-import type { Clock, Ids, Logger } from '../../base/ports.ts';
-import type { Schedule } from '../../protocol/options/schedule.ts';
+import { ArchiveError } from '../errors.ts';
 import type { Gap } from '../format/documents.ts';
-import type { Archive, Epoch } from '../log/archive.ts';
 import type { Full } from '../log/full.ts';
 import type { SegmentAuthor } from '../log/log-segments.ts';
 import { type LogEntry, LogWriter } from '../log/log-writer.ts';
+import {
+  AFTER_RESTORE,
+  afterDamage,
+  afterGap,
+  type FullRequest,
+  forLeases,
+  readableBy,
+} from '../pass/full-needs.ts';
+import { UpkeepPass } from '../pass/upkeep-pass.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 import { ARCHIVER_LIMITS, type ArchiverLimits } from './archiver-limits.ts';
+import type { ArchiverOptions } from './archiver-options.ts';
 import { type ArchiverStatus, backlogOf, createLagMeter } from './archiver-status.ts';
-import { watchAuthFor } from './auth-watch.ts';
+import { watchAuth } from './auth-watch.ts';
 import { CatchUp } from './catch-up.ts';
-import { FullTaker, type FullTakerOptions } from './full-taker.ts';
-import type { HeadStart } from './head-start.ts';
 import { LeaseGrants } from './lease-grants.ts';
 import { LogQueue, type Spooling } from './log-queue.ts';
-import { ProofTaker, type SpareHasher } from './proof-taker.ts';
-import { Pruner } from './pruner.ts';
-import { RestoreTester, type RestoreTesterOptions, type VerificationOptions } from './restore-tester.ts';
-import { type ArchiveSource, RevisionWatcher, type RevisionWatcherOptions } from './revision-watcher.ts';
+import { ProofTaker } from './proof-taker.ts';
+import { RevisionWatcher } from './revision-watcher.ts';
 import { Shutdown } from './shutdown.ts';
-import type { Spool, SpoolStorage } from './spool.ts';
+import type { Spool } from './spool.ts';
 import { type Stretch, withoutLogged } from './spool-files.ts';
 import { openSpool } from './spool-recovery.ts';
-import { StoreRetry, type StoreRetryOptions } from './store-retry.ts';
+import { StoreRetry } from './store-retry.ts';
 import { Timekeeper } from './timekeeper.ts';
 
 /**
@@ -46,6 +51,8 @@ export interface Archiver {
    * @param options.verify whether to verify the backup with a test restore. Defaults to `false`.
    */
   fullNow(reason: string, options?: { readonly verify?: boolean }): Promise<Full>;
+  /** Leaves it to the upkeep when the backup is taken. */
+  request(request: FullRequest): void;
   /**
    * Starts writing all buffered revisions. Returns the last revision received, or `null` if the archiver has not yet
    * read the spool at startup.
@@ -63,52 +70,6 @@ export interface Archiver {
   readonly ended: Promise<void>;
 }
 
-export interface ArchiverOptions {
-  readonly archive: Archive;
-  readonly epoch: Epoch;
-  /** The generation of the active scheduler. */
-  readonly generation: number;
-  /**
-   * A UUID that identifies the active scheduler's term. A restarted archiver must pass the same UUID to continue its
-   * predecessor's log. Defaults to a new UUID.
-   */
-  readonly writer?: string;
-  /** Lists the members in order of preference. Followers come first, to keep the read load off the leader. */
-  readonly members: (signal: AbortSignal) => Promise<readonly ArchiveSource[]>;
-  readonly connect: RevisionWatcherOptions['connect'];
-  readonly spare?: SpareHasher | undefined;
-  readonly admitFull?: FullTakerOptions['admitFull'];
-  readonly pace?: FullTakerOptions['pace'];
-  /** Without it, a slow store holds the snapshot for as long as etcd can bear that, and every backlog is replayed. */
-  readonly createSnapshotFile?: FullTakerOptions['createSnapshotFile'];
-  readonly clock: Clock;
-  readonly ids: Ids;
-  readonly logger: Logger;
-  /**
-   * Opens the spool, which buffers revisions on the local disk. If this throws an {@link ArchiveStoreError}, the
-   * archiver reports the error in its status and buffers revisions only in memory.
-   */
-  readonly spool: (() => Promise<SpoolStorage | null>) | null;
-  /** Called once the log is this archiver's, before the spool is opened. It is repeated like the opening of the log. */
-  readonly onLocked?: (() => Promise<void>) | undefined;
-  readonly onMissing?: StoreRetryOptions['onMissing'];
-  readonly onLoss?: FullTakerOptions['onLoss'];
-  /** The schedule for full backups. If `null`, they are taken only on request or when the archive requires one. */
-  readonly fullSchedule: Schedule | null;
-  /** Prunes old backups after each full backup. Errors are reported but not fatal. `null` disables pruning. */
-  readonly retain: ((signal: AbortSignal) => Promise<void>) | null;
-  readonly testRestore: FullTakerOptions['testRestore'];
-  /** `null` disables scheduled verification. */
-  readonly verification: VerificationOptions | null;
-  readonly testsAtOnce?: RestoreTesterOptions['testsAtOnce'];
-  /** Set if the epoch was created by a recovery. The first full backup is then verified and passed to `onFirstFull`. */
-  readonly restored?:
-    | { readonly firstRevision: bigint; readonly onFirstFull: (full: Full) => void }
-    | undefined;
-  readonly headStart?: HeadStart | undefined;
-  readonly limits?: Partial<ArchiverLimits>;
-}
-
 /** Archives until `signal` aborts, or until another scheduler has taken over. */
 export function startArchiver(options: ArchiverOptions, signal: AbortSignal): Archiver {
   return new RunningArchiver(options, signal);
@@ -124,12 +85,10 @@ class RunningArchiver implements Archiver {
   readonly #limits: ArchiverLimits;
   readonly #shutdown: Shutdown;
   readonly #store: StoreRetry;
-  readonly #fulls: FullTaker;
+  readonly #upkeep: UpkeepPass;
   readonly #catchUp: CatchUp;
   readonly #proofs: ProofTaker;
   readonly #times: Timekeeper;
-  readonly #pruner: Pruner;
-  readonly #tester: RestoreTester;
   readonly #lagOf: (oldestAtMs: number | null) => number;
   spool: Spool | null = null;
   #log: LogWriter | null = null;
@@ -139,47 +98,56 @@ class RunningArchiver implements Archiver {
   #gaps: readonly Gap[] = [];
 
   constructor(options: ArchiverOptions, signal: AbortSignal) {
-    const { epoch, members, clock, logger } = options;
+    const { source, target, policy, clock, logger } = options;
+    const { members, connect, spare, createSnapshotFile } = source;
+    const { archive, epoch, generation, admitFull, onMissing } = target;
     const limits = { ...ARCHIVER_LIMITS, ...options.limits };
     const shutdown = new Shutdown(signal, clock, logger);
     this.#options = options;
     this.#limits = limits;
     this.#shutdown = shutdown;
-    this.#store = new StoreRetry({ ...options, shutdown, silenceMsMax: limits.silenceMsMax });
-    this.#pruner = new Pruner(options.retain, logger);
+    this.#store = new StoreRetry({ shutdown, silenceMsMax: limits.silenceMsMax, onMissing, clock, logger });
+
     const { clusterId } = epoch.document;
+    const member = (): string | null => this.#memberUrl;
     const seenRevision = (): bigint => this.#watcher?.status().seenRevision ?? 0n;
-    const watched = { ...options, member: () => this.#memberUrl, seenRevision };
-    this.#proofs = new ProofTaker({ ...watched, clusterId, intervalMs: limits.proofMs });
-    this.#times = new Timekeeper(watched);
-    this.#tester = new RestoreTester({
-      ...options,
-      epoch: epoch.document.epoch,
-      catchUpMs: limits.testCatchUpMs,
-      hasFull: () => this.#fulls.status().lastFull !== null,
-      onFailure: (problem, gap) => this.#onFailedTest(problem, gap),
-      onNoFullLeft: () => this.#fulls.noteNoneLeft(),
+    this.#proofs = new ProofTaker({
+      clusterId,
+      member,
+      seenRevision,
+      connect,
+      spare,
+      intervalMs: limits.proofMs,
+      clock,
+      logger,
+    });
+    this.#times = new Timekeeper({ archive, epoch, member, members, connect, seenRevision, clock, logger });
+
+    const anyMember = async (within: AbortSignal): Promise<string | null> =>
+      member() ?? (await members(within))[0]?.url ?? null;
+    this.#upkeep = new UpkeepPass({
+      source: { member: anyMember, connect, createSnapshotFile, generation, admitFull },
+      target,
+      policy,
+      limits,
+      onFailedTest: (problem, gap) => this.#onFailedTest(problem, gap),
+      onFull: () => this.#proofs.soon(),
+      clock,
+      logger,
       closed: shutdown.closed,
     });
-    this.#fulls = new FullTaker({
-      ...options,
-      member: async (within) => this.#memberUrl ?? (await members(within))[0]?.url ?? null,
-      tester: this.#tester,
-      schedule: options.fullSchedule,
-      logBytesMax: limits.logBytesPerFull,
-      onFirstFull: options.restored?.onFirstFull,
-      onTaken: (within) => {
-        this.#proofs.soon();
-        this.#pruner.soon(within);
-      },
-    });
     this.#catchUp = new CatchUp({
-      ...options,
       clusterId,
-      fulls: this.#fulls,
+      members,
+      connect,
+      createSnapshotFile,
+      fulls: this.#upkeep,
       limits,
+      clock,
+      logger,
       stopping: shutdown.stopping,
     });
+
     this.#lagOf = createLagMeter(clock);
     this.ended = shutdown.limit(this.#run());
     // Avoid an unhandled rejection if the caller never awaits this promise.
@@ -187,9 +155,16 @@ class RunningArchiver implements Archiver {
   }
 
   async fullNow(reason: string, { verify = false } = {}): Promise<Full> {
-    const full = await this.#fulls.now({ reason, verify }, this.#store.inUse);
-    this.#tester.retry();
-    return full;
+    const answer = new Promise<Full | Error>((settle) => this.request({ reason, verify, settle }));
+    const result = await orAborted(this.#store.inUse, answer).catch(
+      () => new ArchiveError('missing', 'the archiver has stopped'),
+    );
+    if (result instanceof Error) throw result;
+    return result;
+  }
+
+  request(request: FullRequest): void {
+    this.#upkeep.request(request);
   }
 
   flush(): bigint | null {
@@ -199,21 +174,20 @@ class RunningArchiver implements Archiver {
 
   inMemory(): readonly Stretch[] {
     return (this.#queue?.inMemory() ?? []).map((stretch) => ({
-      ...this.#options.epoch.document,
+      ...this.#options.target.epoch.document,
       ...stretch,
     }));
   }
 
   status(): ArchiverStatus {
     const following = this.#watcher?.status() ?? { url: null, seenRevision: 0n, problem: null };
-    const fulls = this.#fulls.status();
+    const upkeep = this.#upkeep.status();
     const problems = [
       this.#store.problem,
       this.#queue?.problem,
       this.#spoolProblem,
       following.problem,
-      fulls.problem,
-      this.#pruner.problem,
+      upkeep.problem,
     ].filter((problem) => typeof problem === 'string');
     return {
       state: this.#state,
@@ -222,12 +196,9 @@ class RunningArchiver implements Archiver {
       lagMs: this.#lagOf(this.#queue?.oldestAtMs ?? null),
       ...backlogOf(this.#queue),
       gaps: this.#gaps,
-      lastFull: fulls.lastFull,
-      fullWanted: fulls.wanted,
-      work: this.#fulls.work ?? this.#proofs.work,
-      nextFullAtMs: fulls.nextAtMs,
+      ...upkeep,
+      work: upkeep.work ?? this.#proofs.work,
       lastProof: this.#proofs.last,
-      ...this.#tester.status(),
       memberUrl: following.url,
       problem: problems.length === 0 ? null : problems.join('; '),
     };
@@ -245,7 +216,9 @@ class RunningArchiver implements Archiver {
   }
 
   async #run(): Promise<void> {
-    const { archive, epoch, generation, clock, ids, logger, writer = ids.uuid() } = this.#options;
+    const { source, target, clock, ids, logger } = this.#options;
+    const { connect } = source;
+    const { archive, epoch, generation, writer = ids.uuid() } = target;
     const author = { archive, epoch, generation, writer, clock };
     const log = await this.#store.persist('opening', async () => await this.#openLog(author));
     if (log === null) return;
@@ -260,12 +233,13 @@ class RunningArchiver implements Archiver {
     this.#queue = queue;
     const { stopping, closed } = this.#shutdown;
     const { inUse } = this.#store;
-    const onMissing = (revision: bigint): void => this.#fulls.needForLeases(revision);
+    const upkeep = this.#upkeep;
+    const onMissing = (revision: bigint): void => upkeep.need(forLeases(revision));
     const member = (): string | null => this.#memberUrl;
-    const leases = new LeaseGrants({ ...this.#options, queue, member, onMissing, stopping });
+    const leases = new LeaseGrants({ member, connect, queue, clock, logger, stopping, onMissing });
     const watcher = this.#createWatcher(queue, leases, spooling?.after ?? lastRevision);
     this.#watcher = watcher;
-    watcher.adopt(this.#options.headStart?.take() ?? []);
+    watcher.adopt(source.headStart?.take() ?? []);
     const parts = [
       watcher.run(stopping),
       leases.run(),
@@ -274,24 +248,23 @@ class RunningArchiver implements Archiver {
       queue.spill(stopping),
       this.#proofs.run((proof) => {
         queue.addProof(proof);
-        this.#fulls.needReadableBy(proof.etcdVersion);
+        if (upkeep.newest !== null) upkeep.need(readableBy(proof.etcdVersion));
       }, stopping),
-      this.#catchUp.fullDelayMs(watcher.status().seenRevision).then((ms) => this.#fulls.run(inUse, ms)),
-      watchAuthFor(this.#fulls, { ...this.#options, member, intervalMs: this.#limits.authMs }, stopping),
-      this.#tester.run(inUse),
+      this.#catchUp.fullDelayMs(watcher.status().seenRevision).then((ms) => upkeep.run(inUse, ms)),
+      watchAuth({ member, connect, upkeep, intervalMs: this.#limits.authMs, clock, logger }, stopping),
     ];
     let isComplete = false;
     try {
       await Promise.all(parts);
       if (queue.isEmpty) await this.#times.finish(closed);
       // If every received revision has been written, finish the log with a final HashKV result.
-      const isQuick = this.#options.spare?.isLarge() !== true;
+      const isQuick = source.spare?.isLarge() !== true;
       const proof = queue.isEmpty && isQuick ? await this.#proofs.take(closed) : null;
       if (proof !== null) await this.#write(log, { kind: 'proof', proof });
       isComplete = true;
     } finally {
       this.#shutdown.stop();
-      await Promise.allSettled([...parts, this.#pruner.idle()]);
+      await Promise.allSettled([...parts, upkeep.idle()]);
       await queue.close(isComplete);
       await log.close().catch(() => undefined);
     }
@@ -301,9 +274,8 @@ class RunningArchiver implements Archiver {
     const { segmentBytesMax, segmentAgeMsMax } = this.#limits;
     const log = await LogWriter.open({ ...author, segmentBytesMax, segmentAgeMsMax }, this.#shutdown.closed);
     try {
-      await this.#tester.sync();
-      await this.#fulls.load(log, this.#shutdown.stopping);
-      await this.#options.onLocked?.();
+      await this.#upkeep.load(log, this.#shutdown.stopping);
+      await this.#options.target.onLocked?.();
       return log;
     } catch (error) {
       await log.close().catch(() => undefined);
@@ -316,7 +288,7 @@ class RunningArchiver implements Archiver {
     const { logger } = this.#options;
     const { lastRevision } = log.position;
     try {
-      const storage = (await this.#options.spool?.()) ?? null;
+      const storage = (await this.#options.target.spool?.()) ?? null;
       if (storage === null) return null;
       const options = { ...author, storage, logger };
       const { spool, gaps, mark, problem } = await openSpool(options, lastRevision, this.#shutdown.stopping);
@@ -338,17 +310,25 @@ class RunningArchiver implements Archiver {
   }
 
   #createWatcher(queue: LogQueue, leases: LeaseGrants, after: bigint): RevisionWatcher {
+    const { source, target, clock, logger } = this.#options;
+    const { members, connect, restoredAt } = source;
+
     return new RevisionWatcher({
-      ...this.#options,
-      clusterId: this.#options.epoch.document.clusterId,
+      clusterId: target.epoch.document.clusterId,
+      members,
+      connect,
       start: after === 0n ? 0n : after + 1n,
       queue,
       leases,
       times: this.#times,
       catchUp: this.#catchUp,
       onGap: (gap) => this.#onGap(gap),
-      restoredAt: this.#options.restored?.firstRevision,
-      onFirstWatch: () => this.#fulls.needFirst(),
+      restoredAt,
+      onFirstWatch: () => {
+        if (restoredAt !== undefined) this.#upkeep.need(AFTER_RESTORE);
+      },
+      clock,
+      logger,
     });
   }
 
@@ -377,13 +357,13 @@ class RunningArchiver implements Archiver {
       else if (gap !== null) await log.writeGap(gap);
       return true;
     });
-    this.#fulls.noteWritten(log.writtenBytes - bytesBefore, log.position.lastRevision);
+    this.#upkeep.noteWritten(log.writtenBytes - bytesBefore, log.position.lastRevision);
     return isWritten === true;
   }
 
   #onGap(gap: Gap): void {
     this.#gaps = [...this.#gaps, gap].slice(-GAPS_SHOWN_MAX);
-    this.#fulls.needAfterGap(gap);
+    this.#upkeep.need(afterGap(gap));
   }
 
   #onFailedTest(problem: string, gap: Gap | null): void {
@@ -392,6 +372,6 @@ class RunningArchiver implements Archiver {
       this.#queue?.addGap(gap);
       this.#onGap(gap);
     }
-    this.#fulls.needAfterDamage(problem);
+    this.#upkeep.need(afterDamage(problem));
   }
 }

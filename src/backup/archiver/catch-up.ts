@@ -11,11 +11,11 @@ import { readLastStored } from '../follow/history-end.ts';
 import { eventsSizeBytes } from '../format/batch.ts';
 import type { RevisionEvents } from '../format/events.ts';
 import { createHashCheck } from '../log/full-data.ts';
+import type { UpkeepPass } from '../pass/upkeep-pass.ts';
 import type { CreateSnapshotFile, LocalSnapshot } from '../snapshot/local-snapshot.ts';
 import { SnapshotStream } from '../snapshot/snapshot-stream.ts';
 import { readStoredEvents } from '../snapshot/stored-events.ts';
 import type { ArchiverLimits } from './archiver-limits.ts';
-import type { FullTaker } from './full-taker.ts';
 import { startHeadStart } from './head-start.ts';
 import type { ArchiveSource, Backlog, BacklogReader } from './revision-watcher.ts';
 import { createWatchAssembly } from './watch-assembly.ts';
@@ -26,7 +26,7 @@ export interface CatchUpOptions {
   readonly connect: (url: string) => StreamClient;
   readonly createSnapshotFile?: CreateSnapshotFile | undefined;
   /** Makes a full backup of the same snapshot. */
-  readonly fulls?: Pick<FullTaker, 'takeAlong'>;
+  readonly fulls?: Pick<UpkeepPass, 'takeAlong'>;
   readonly limits: Pick<ArchiverLimits, 'backlogMin' | 'waitingBytesMax'>;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -1,4 +1,3 @@
-import { backoffMs } from '../../base/backoff.ts';
 import { startDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -35,9 +34,6 @@ const TICK_MS = 100;
 const HOLD_TICKS = 8;
 /** How long late TTLs wait for a revision before they need a full backup. */
 const QUIET_TICKS = 10;
-/** The pause between two calls of `onMissing` doubles, so that a slow member causes no endless full backups. */
-const REST_FIRST_MS = 5_000;
-const REST_MAX_MS = 600_000;
 
 /**
  * Adds lease TTLs to the log, because watch events do not include them. Revisions are queued at once, and their TTLs
@@ -99,7 +95,6 @@ export class LeaseGrants {
     const [{ clock, onMissing, stopping }, { signal }] = [this.#options, this.#ended];
     stopping.addEventListener('abort', () => this.#proceed(), { once: true });
     signal.addEventListener('abort', () => this.#wake(), { once: true });
-    let [calls, restEndsMs] = [0, Number.NEGATIVE_INFINITY];
     for (this.#proceed(); !signal.aborted; this.#proceed()) {
       if (this.#open.size === 0 && this.#quietTicks === 0 && !this.#isMissing) {
         await new Promise<void>((resolve) => {
@@ -111,11 +106,8 @@ export class LeaseGrants {
       if (this.#quietTicks === 1 && this.#answered.length > 0) this.#isMissing = true;
       this.#holdTicks = Math.max(0, this.#holdTicks - 1);
       this.#quietTicks = Math.max(0, this.#quietTicks - 1);
-      if (!this.#isMissing || clock.monotonicMs() < restEndsMs) continue;
-      calls += 1;
-      restEndsMs = clock.monotonicMs() + backoffMs(calls, REST_FIRST_MS, REST_MAX_MS);
+      if (this.#isMissing) onMissing(this.#usedAt);
       this.#isMissing = false;
-      onMissing(this.#usedAt);
     }
     this.#source?.client.close();
   }

@@ -108,7 +108,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
     // Ignore the pass's request for a full backup if another full backup finished while the pass was running.
     if (decision.fullWanted === null || seen.archive?.verifiedFull !== shared.fulls.newest) return;
     // Do not request the first full backup of a restored epoch. The archiver takes and verifies it automatically.
-    if (!this.#awaitsFirstFull(this.#leading)) void shared.fulls.want(decision.fullWanted);
+    if (!this.#awaitsFirstFull(this.#leading)) shared.fulls.want('safeguard', decision.fullWanted);
   }
 
   /** Called before a new cluster is created. See {@link awaitEmptyPlaces}. */

@@ -199,9 +199,8 @@ export class ClosingWork {
     const { fulls } = this.#upkeep.shared;
     if (this.#hasNewFull || keeper.progress().fullWanted != null) return;
 
-    const before = fulls.newest;
-    void fulls.want('the backups do not restore the last writes before an uninstall').then(() => {
-      this.#hasNewFull ||= fulls.newest !== before;
+    fulls.want('safeguard', 'the backups do not restore the last writes before an uninstall', () => {
+      this.#hasNewFull = true;
     });
   }
 

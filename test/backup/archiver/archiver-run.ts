@@ -1,6 +1,7 @@
-import type { Archiver, ArchiverOptions } from '../../../src/backup/archiver/archiver.ts';
+import type { Archiver } from '../../../src/backup/archiver/archiver.ts';
 import type { Archive, Epoch } from '../../../src/backup/log/archive.ts';
 import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
+import type { FlatOptions } from '../../archive/archiving.ts';
 import { archiveEtcd } from '../../archive/archiving.ts';
 import type { FakeMember } from '../fake-member.ts';
 import { readBackOnly } from '../test-restores.ts';
@@ -18,7 +19,7 @@ export interface Place {
 /** Overrides for the default archiver options. */
 export type RunOptions = Partial<
   Pick<
-    ArchiverOptions,
+    FlatOptions,
     | 'clock'
     | 'generation'
     | 'limits'

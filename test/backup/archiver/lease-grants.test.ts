@@ -132,15 +132,15 @@ test('a TTL that comes late follows with the next revision', async () => {
   expect(log).toMatchObject({ ttls: [{ id: 1n, ttlSeconds: 3600n, revision: 3n }], fullsAt: [] });
 });
 
-test('late TTLs that no revision follows lead to full backups, ever more rarely', async () => {
+test('late TTLs that no revision follows ask for a full backup', async () => {
   const { clock, etcd, log, write } = setUp();
   etcd.answerMs = 1000;
-  for (const id of idsUpTo(20)) {
+  for (const id of idsUpTo(3)) {
     write([id]);
     await clock.advance(3000);
   }
   await clock.runUntilIdle();
-  expect(log.fullsAt).toEqual([2n, 4n, 7n, 14n, 21n]);
+  expect(log.fullsAt).toEqual([2n, 3n, 4n]);
 });
 
 test('a failed request is repeated on the member that is watched next, and waits while there is none', async () => {

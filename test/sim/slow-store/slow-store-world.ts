@@ -53,19 +53,16 @@ export class SlowStoreWorld {
 
     this.#archiver = startArchiver(
       {
-        ...this.#place,
-        generation: this.#generation,
-        members: () => Promise.resolve([{ url: 'http://etcd', revision: BigInt(etcd.model.revision) }]),
-        connect: () => etcd.connect(),
-        createSnapshotFile: this.disk.create,
+        source: {
+          members: () => Promise.resolve([{ url: 'http://etcd', revision: BigInt(etcd.model.revision) }]),
+          connect: () => etcd.connect(),
+          createSnapshotFile: this.disk.create,
+        },
+        target: { ...this.#place, generation: this.#generation, spool: null },
+        policy: { fullSchedule: null, retain: null, testRestore: readBackOnly, verification: null },
         clock,
         ids: this.chance.ids('archiver'),
         logger: this.story.logger('archiver'),
-        spool: null,
-        fullSchedule: null,
-        retain: null,
-        testRestore: readBackOnly,
-        verification: null,
         limits: { waitingBytesMax: 20_000, proofMs: Number.POSITIVE_INFINITY },
       },
       this.#stop.signal,

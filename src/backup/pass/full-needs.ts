@@ -4,15 +4,27 @@ import { type Full, revisionOf } from '../log/full.ts';
 
 /* The reasons for a full backup besides the schedule, each with the backup that settles it. */
 
-export interface FullRequest {
+/**
+ * What may call for one full backup after another: a member that is slow to tell the TTLs, whatever removes parts of a
+ * location, or an upgrade or uninstall whose backups fail their test.
+ */
+export type Cause = 'leases' | 'loss' | 'safeguard';
+
+interface FullReason {
   /** A human-readable reason for the backup. */
   readonly reason: string;
   /** Whether to verify the backup with a test restore. */
   readonly verify: boolean;
+  readonly cause?: Cause;
+}
+
+/** Gets one attempt. With a cause, it lapses unless the pass finds it due, so its host must repeat it. */
+export interface FullRequest extends FullReason {
+  readonly settle: (result: Full | Error) => void;
 }
 
 /** A condition that requires a full backup. Backups are retried until the condition is satisfied. */
-export interface Need extends FullRequest {
+export interface Need extends FullReason {
   /** Whether `full` satisfies this condition. `isLater` is true if `full` started after the condition arose. */
   readonly isMet: (full: Full, isLater: boolean) => boolean;
 }
@@ -21,6 +33,9 @@ const REASON_CHARACTERS_MAX = 300;
 
 /** Only a backup ends the report of one that has failed. */
 export const REPEAT: Need = { reason: 'the last attempt has failed', verify: false, isMet: () => true };
+
+/** The first backup of an epoch that a recovery has created. It can be taken once a member serves. */
+export const AFTER_RESTORE: Need = { reason: 'the cluster was restored', verify: true, isMet: () => true };
 
 export function reaching(revision: bigint, reason: string): Need {
   return { reason, verify: false, isMet: (full) => revisionOf(full) >= revision };
@@ -36,7 +51,7 @@ export function afterGap({ reason, from, to }: Gap): Need {
 
 /** The backup must have the leases which were used up to `revision`. */
 export function forLeases(revision: bigint): Need {
-  return reaching(revision, 'the log lacks the TTLs of some leases');
+  return { ...reaching(revision, 'the log lacks the TTLs of some leases'), cause: 'leases' };
 }
 
 /** The log does not record changes to users or roles. */
