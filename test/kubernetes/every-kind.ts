@@ -122,7 +122,12 @@ export const EVERY_KIND: readonly Manifest[] = [
   object('resource.k8s.io/v1 ResourceClaim', { spec: devices }),
   object('resource.k8s.io/v1 ResourceClaimTemplate', { spec: { spec: devices } }),
   object('resource.k8s.io/v1 ResourceSlice', {
-    spec: { driver: 'example.com', allNodes: true, pool: { name: 'web', resourceSliceCount: 1 } },
+    spec: {
+      driver: 'example.com',
+      allNodes: true,
+      devices: [{ name: 'gpu' }],
+      pool: { name: 'web', resourceSliceCount: 1 },
+    },
   }),
   object('admissionregistration.k8s.io/v1 MutatingWebhookConfiguration', { webhooks: [hook] }),
   object('admissionregistration.k8s.io/v1 ValidatingWebhookConfiguration', { webhooks: [hook] }),

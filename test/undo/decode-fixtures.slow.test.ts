@@ -1,7 +1,8 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { decodeObject } from '../../src/undo/kubernetes/decode.ts';
+import { openEnvelope } from '../../src/undo/kubernetes/api-types.ts';
+import { messageJson } from '../../src/undo/kubernetes/protobuf-json.ts';
 import { skipUnless } from '../needs.ts';
 
 /* The folder `testdata` of the Go module k8s.io/api has each kind with every field set, in protobuf and in JSON. */
@@ -15,9 +16,10 @@ test('every field of every kind reads as Kubernetes’ own code writes it', (con
     const expected = JSON.parse(readFileSync(file.replace(/pb$/, 'json'), 'utf8')) as { metadata?: object };
     if (!('uid' in (expected.metadata ?? {}))) continue;
 
-    const decoded = decodeObject({ key: Buffer.of(), value: readFileSync(file), modRevision: 7n }, null);
-    const object = { ...expected, metadata: { ...expected.metadata, resourceVersion: '7' } };
-    expect.soft(decoded, file).toEqual({ object, unknownFields: [] });
+    const { apiVersion, kind, type, raw = Buffer.of() } = openEnvelope(readFileSync(file));
+    const unknown = new Set<string>();
+    expect.soft({ apiVersion, kind, ...messageJson(raw, type, unknown) }, file).toEqual(expected);
+    expect.soft([...unknown], file).toEqual([]);
     compared += 1;
   }
   expect(compared).toBeGreaterThan(100);

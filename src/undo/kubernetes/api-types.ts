@@ -67,7 +67,7 @@ function stepOf({ number, shape, type }: ApiField): ApiStep {
 export const NO_TYPE: ApiType = new ApiType('');
 /** What Kubernetes' conventions say about a kind that the table lacks. */
 export const OTHER_KIND: ApiType = new ApiType(
-  '1 metadata meta.k8s.io/v1.ObjectMeta, 3 status *other.Status',
+  '1 metadata meta.k8s.io/v1.ObjectMeta, 3 status? *other.Status',
 );
 
 const parsed = new Map([['time', new ApiType('1 seconds int64')]]);

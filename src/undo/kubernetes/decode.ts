@@ -4,7 +4,7 @@ import { type Decryption, decrypt } from './decryption.ts';
 import { isJsonObject, type JsonObject, parseJson } from './exact-json.ts';
 import { encryptionKeyOf } from './key-names.ts';
 import { messageJson } from './protobuf-json.ts';
-import { asServed } from './served-version.ts';
+import { asServed, inStableVersion } from './served-version.ts';
 
 /* Reads a stored value whole, as kube-apiserver would serve it. `Fields` is much cheaper for a few fields. */
 
@@ -65,7 +65,9 @@ function decodePlain(value: Buffer, modRevision: bigint): DecodedObject | Undeco
 function readProtobuf(value: Buffer, unknown: Set<string>): JsonObject | null {
   const { apiVersion, kind, type, raw } = openEnvelope(value);
   if (raw === undefined) throw new Error('the envelope is empty');
-  return kind === '' ? null : { apiVersion, kind, ...messageJson(raw, type, unknown) };
+  if (kind === '') return null;
+
+  return inStableVersion({ apiVersion, kind, ...messageJson(raw, type, unknown) }, raw);
 }
 
 function readJson(value: Buffer): JsonObject | null {

@@ -29,9 +29,14 @@ export function messageJson(bytes: Uint8Array, type: ApiType, unknown: Set<strin
 
   for (const field of type.fields) {
     const values = stored.get(field.number);
-    if (values !== undefined) knownCount += 1;
-    else if (field.omitsEmpty) continue;
+    if (values === undefined) {
+      // Go writes all but nil. So any other field that is absent is newer than the Kubernetes that stored the object.
+      const isNil = field.shape !== '' || field.type === 'bytes';
+      if (isNil && !field.omitsEmpty) object[field.name] = null;
+      continue;
+    }
 
+    knownCount += 1;
     const value = fieldJson(field, values, unknown, path);
     if (field.name === '') Object.assign(object, value);
     else if (value || !field.omitsEmpty || field.shape === '*') object[field.name] = value;
@@ -45,7 +50,7 @@ export function messageJson(bytes: Uint8Array, type: ApiType, unknown: Set<strin
 
 function fieldJson(
   { name, number, shape, type }: ApiField,
-  values: readonly ProtoValue[] | undefined,
+  values: readonly ProtoValue[],
   unknown: Set<string>,
   path: string,
 ): Json {
@@ -59,8 +64,6 @@ function fieldJson(
     return messageJson(bytes, apiType(type), unknown, name === '' ? path : `${path}${name}.`);
   };
 
-  // Go has nil for these.
-  if (values === undefined) return shape !== '' || type === 'bytes' ? null : read(undefined);
   if (shape === '[]') return values.map(read);
   if (shape !== '{}') return read(values.at(-1));
 
