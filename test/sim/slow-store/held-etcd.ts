@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { createCipheriv, createHash } from 'node:crypto';
 import { assert } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/base/ports.ts';
 import { EtcdError, type EtcdStatus, type StreamClient } from '../../../src/etcd/port.ts';
@@ -15,8 +15,11 @@ interface Held {
 }
 
 const MIB = 1024 * 1024;
-export const DATABASE_BYTES = 6 * MIB;
-const QUOTA_BYTES = 106 * MIB;
+/** Twice what the compression reads ahead, so that a store which hangs leaves a part in etcd. */
+const DATABASE_BYTES = 16 * MIB;
+/** About what a full backup takes in the store. */
+export const STORED_BYTES = 6 * MIB;
+const QUOTA_BYTES = DATABASE_BYTES + 100 * MIB;
 const MESSAGE_BYTES = MIB / 4;
 const MESSAGE_MS = 5;
 
@@ -27,6 +30,16 @@ const BLOCKED_MS_MAX = 38_000;
 const QUOTA_SHARE_MAX = 0.7;
 /** etcd decodes a longer backlog more than twice. */
 const REPLAY_MAX = 3_000;
+
+/** A database may be followed by unused pages. A part of each message is noise, which no compression shrinks. */
+function unusedPages(): Buffer {
+  const pages = Buffer.alloc(DATABASE_BYTES);
+  const noise = createCipheriv('aes-128-ctr', Buffer.alloc(16), Buffer.alloc(16));
+  const zeros = Buffer.alloc((MESSAGE_BYTES * STORED_BYTES) / DATABASE_BYTES);
+
+  for (let at = 0; at < DATABASE_BYTES; at += MESSAGE_BYTES) noise.update(zeros).copy(pages, at);
+  return pages;
+}
 
 /** A single member that suffers from open streams as etcd does, and the checker of rule H11. */
 export class HeldEtcd {
@@ -117,10 +130,9 @@ export class HeldEtcd {
     return { ...status, dbSizeBytes: sizeBytes, dbSizeInUseBytes: sizeBytes };
   }
 
-  /** A database may be followed by unused pages. */
   async *#send(signal: AbortSignal): AsyncGenerator<Uint8Array> {
     this.snapshots += 1;
-    const data = Buffer.concat([await databaseOf(this.model.current.store)], DATABASE_BYTES);
+    const data = Buffer.concat([await databaseOf(this.model.current.store), unusedPages()], DATABASE_BYTES);
 
     for (let at = 0; at < data.byteLength; at += MESSAGE_BYTES) {
       await this.#clock.sleep(MESSAGE_MS, signal);

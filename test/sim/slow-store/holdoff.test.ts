@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Ailment, Disk } from './ailing-store.ts';
-import { DATABASE_BYTES } from './held-etcd.ts';
+import { STORED_BYTES } from './held-etcd.ts';
 import { SlowStoreWorld } from './slow-store-world.ts';
 
 const MINUTE_MS = 60_000;
@@ -77,7 +77,7 @@ test('a store that hangs for minutes gets its backup from the disk, and one that
 
 test('a store without room for a backup gets ever fewer snapshots', async () => {
   const world = new SlowStoreWorld({ seed: 1, disk: 'has room' });
-  world.bucket.backupBytesMax = DATABASE_BYTES - 1_000_000;
+  world.bucket.backupBytesMax = STORED_BYTES - 1_000_000;
   await world.start();
 
   await world.run(3 * MINUTE_MS);
@@ -91,7 +91,7 @@ test('the snapshot of a return waits on the disk until the store has room', asyn
   await world.stop();
 
   world.etcd.model.write(3_100);
-  world.bucket.backupBytesMax = DATABASE_BYTES / 2;
+  world.bucket.backupBytesMax = STORED_BYTES / 2;
   const returnedAtMs = world.clock.wallMs();
   await world.start();
   await world.run(30 * MINUTE_MS);

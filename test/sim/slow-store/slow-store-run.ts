@@ -1,7 +1,7 @@
 import { createChance, type RandomStream } from '../prng.ts';
 import type { Outcome, ScenarioOptions } from '../scenario.ts';
 import { AILMENTS, DISKS } from './ailing-store.ts';
-import { DATABASE_BYTES } from './held-etcd.ts';
+import { STORED_BYTES } from './held-etcd.ts';
 import { SlowStoreWorld } from './slow-store-world.ts';
 
 type Say = (text: string) => void;
@@ -42,7 +42,7 @@ export async function runSlowStore(options: ScenarioOptions): Promise<Outcome> {
 async function playRound(world: SlowStoreWorld, random: RandomStream, say: Say): Promise<void> {
   const { etcd, bucket } = world;
   const ailment = random.pick(AILMENTS);
-  const sentBytesMax = random.between(0, DATABASE_BYTES / 2);
+  const sentBytesMax = random.between(0, STORED_BYTES / 2);
 
   etcd.growthBytesPerMs = random.pick([0, 500, 4_000]);
   bucket.onUpload = (sentBytes) => {

@@ -3,6 +3,7 @@ import { type Archive, beginEpoch, createArchive, type Epoch } from '../../../sr
 import { assert } from '../../../src/base/assert.ts';
 import { contentOf, never, shown } from '../../backup/sample-log.ts';
 import { readBackOnly } from '../../backup/test-restores.ts';
+import { compressInline } from '../inline-compression.ts';
 import { eventsOf } from '../model-backend.ts';
 import { type Chance, createChance } from '../prng.ts';
 import { createStory, type Story, type StoryOptions } from '../story.ts';
@@ -34,6 +35,7 @@ export class SlowStoreWorld {
   #generation = 0;
 
   constructor(options: SlowStoreWorldOptions) {
+    compressInline();
     this.chance = createChance(options.seed);
     this.story = createStory({ debug: false, ...options, monotonicMs: this.clock.monotonicMs });
     this.disk = createDisk(options.disk);
@@ -107,7 +109,6 @@ export class SlowStoreWorld {
     assert(shown(revisions).join() === written.join(), 'the log differs from the writes');
   }
 
-  /** Compression runs on other threads, for which the virtual clock does not wait. */
   async #createArchive(): Promise<{ readonly archive: Archive; readonly epoch: Epoch }> {
     const { clusterId } = this.etcd.model.current;
     const identity = { archiveId: 'a1', owner: 'etcd', atMs: 1 };
