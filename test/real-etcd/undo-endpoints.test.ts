@@ -228,7 +228,7 @@ test('the client refuses the answers of another cluster than the first', async (
   );
 });
 
-test('an earlier --endpoints is not written to while the last one is down', async (context) => {
+test('repeated --endpoints add up, so the last one may be down', async (context) => {
   const cluster = await startExternalCluster(context, binary);
   const follower = await follow(context, cluster);
   await cluster.run(...BEFORE, ...ACCIDENT);
@@ -241,8 +241,8 @@ test('an earlier --endpoints is not written to while the last one is down', asyn
     ...EVERYTHING,
     '--yes',
   ]);
-  expect(stderr).toContain('--endpoints is set twice');
-  expect([code, await cluster.content()]).toEqual([1, before]);
+  expect(code, stderr).toBe(0);
+  expect(await cluster.content()).not.toEqual(before);
 });
 
 test('only a typed --endpoints leaves the scheduler out', async () => {

@@ -107,11 +107,16 @@ async function offerAccess(
     archive,
   });
 
-  const withdrawn = withdrawVariables(
-    command,
-    PLACE_OPTIONS.map(({ key }) => nameOf(key)),
-  );
+  const names = PLACE_OPTIONS.map(({ key }) => nameOf(key));
+  const withdrawn = withdrawVariables(command, names);
   const configured = stored === null ? {} : await accessTo(location(), stored);
+
+  // Comparing locations follows links, and a mount may hang.
+  if (!Object.keys(process.env).some((name) => name.startsWith(`${variableOf('archive')}_`))) {
+    offer(command, named(configured));
+    return [];
+  }
+
   const environment = readLocationVariables(location(), stored);
 
   const [place] = await ownPlacesAt(location(), { ...environment, [role]: environment[role] ?? archive });

@@ -11,7 +11,7 @@ import { RowOption } from './option-rows.ts';
 import { parsePath } from './option-values.ts';
 
 /** The scheduler's default port. */
-export const API_PORT = 23_400;
+const API_PORT = 23_400;
 const SCHEDULER_VARIABLE = 'ETCD_MESOS_SCHEDULER';
 const TOKEN_FILE_VARIABLE = 'ETCD_MESOS_TOKEN_FILE';
 

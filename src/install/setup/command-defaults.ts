@@ -120,7 +120,8 @@ export async function ownPlacesAt(
   const isOwnName = OWN_PLACES.some(
     (place) => options[place] !== null && isSame(archive, placeOf(options[place], options).archive),
   );
-  const names = isPath(archive) && !isOwnName ? [await realpath(archive).catch(() => archive)] : [archive];
+  const mayBeLink = !isOwnName && isPath(archive) && OWN_PLACES.some((place) => options[place] !== null);
+  const names = mayBeLink ? [await realpath(archive).catch(() => archive)] : [archive];
   const servers = PLACE_OPTIONS.filter(
     ({ key, scheme, namesServer }) =>
       namesServer && scheme === schemeOf(archive) && location[key] !== undefined,
