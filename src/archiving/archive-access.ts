@@ -8,6 +8,7 @@ import type { ArchiveStore } from '../backup/store/store-port.ts';
 import type { Rest } from '../backup/upkeep/pace.ts';
 import type { ArchiveVerification } from '../backup/upkeep/scheduled-verification.ts';
 import type { AskedRetention } from '../backup/upkeep/stored-rule.ts';
+import type { HistoryClient } from '../etcd/history-client.ts';
 import type { Schedule } from '../protocol/options/schedule.ts';
 
 /** The way to the archive, or to its copy. */
@@ -61,6 +62,8 @@ export interface ArchiveAccess extends PlaceAccess {
   readonly createSnapshotFile?: ArchiverSource['createSnapshotFile'];
   /** Connects to a member's client port. */
   readonly connect: ArchiverSource['connect'];
+  /** Lets a scheduler compare a member with the archive's end. */
+  readonly connectToHistory?: (url: string) => HistoryClient;
   /**
    * Opens the spool, which buffers data while the store is unavailable. Resolves with `null` if data is buffered only
    * in memory. Rejects with an `ArchiveStoreError`.

@@ -74,7 +74,8 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
 
   constructor(options: ArchivingOptions & Pick<SchedulerHost, 'spare'>) {
     this.#host = createSchedulerHost(options);
-    this.#upkeep = new Upkeep(options, this.#host);
+    const access = { ...options.access, connect: this.#host.connect };
+    this.#upkeep = new Upkeep({ ...options, access }, this.#host);
     this.#closing = new ClosingWork(this.#upkeep);
     this.places = this.#host.places;
     this.window = this.#upkeep.archive.watch.window;

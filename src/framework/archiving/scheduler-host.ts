@@ -6,10 +6,13 @@ import { type HeadStart, startHeadStart } from '../../backup/archiver/head-start
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { timesOf } from '../../reconcile/clocks.ts';
 import { openCopyToFeed, openOwnArchive } from './archive-opening.ts';
+import { EndCheck } from './end-check.ts';
 import { Passes } from './passes.ts';
 
 export interface SchedulerHost extends ArchiveHost {
   readonly passes: Passes;
+  /** Connects to a member for the upkeep. */
+  readonly connect: EndCheck['connect'];
   /** Called for each attempt at an epoch. It collects the first revisions if a recovery has created the epoch. */
   beginAttempt(record: ClusterRecord, ended: AbortSignal): void;
 }
@@ -19,6 +22,7 @@ export function createSchedulerHost(options: ArchivingOptions & Pick<ArchiveHost
   const { access, spare, clock, ids, log: logger } = options;
   const passes = new Passes(options.onChange);
   const places = placesIn(access, clock, (signal) => passes.record(signal));
+  const endCheck = new EndCheck(access, clock, () => passes.newest?.epoch);
   let headStart: HeadStart | undefined;
 
   const awaitData = (signal: AbortSignal): Promise<ClusterRecord> =>
@@ -27,6 +31,7 @@ export function createSchedulerHost(options: ArchivingOptions & Pick<ArchiveHost
   return {
     name: 'scheduler',
     passes,
+    connect: endCheck.connect,
     places,
     spare,
     writer: ids.uuid(),
@@ -35,6 +40,7 @@ export function createSchedulerHost(options: ArchivingOptions & Pick<ArchiveHost
     openArchive: async (store, isFirst, signal) => {
       const record = await awaitData(signal);
       const opened = await openOwnArchive({ ...options, passes, places, store, record, isFirst }, signal);
+      await endCheck.expect(opened, signal);
       return { ...opened, headStart };
     },
     openCopy: async (copy, signal) => await openCopyToFeed(options, copy, await awaitData(signal), signal),

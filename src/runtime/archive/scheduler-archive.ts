@@ -18,6 +18,7 @@ import { verifyNewest } from '../../backup/upkeep/scheduled-verification.ts';
 import { describeError } from '../../base/errors.ts';
 import { optionName, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
+import { createHistoryClient } from '../../etcd/history-client.ts';
 import { createStreamClient } from '../../etcd/stream-client.ts';
 import type { WrapSocket } from '../../etcd/wrapped-socket.ts';
 import { ARCHIVE_OPTIONS } from '../../protocol/options/archive-options.ts';
@@ -77,6 +78,7 @@ export async function archiveAccessOf(
 
   const access: ArchiveAccess = {
     ...(await createArchiveAccess({ ...options, archive }, clock, connector, sandboxKey)),
+    connectToHistory: (url) => createHistoryClient(connector.etcd(url), clock),
     restoresWithNewCa: options.restoreWithNewCa === 'true',
     takesOverEpoch: options.takeOverEpoch,
   };

@@ -2,10 +2,11 @@ import { expect, test } from 'vitest';
 import type { ArchiveAccess } from '../../../src/archiving/archive-access.ts';
 import { archiveWarningsOf } from '../../../src/archiving/archive-warnings.ts';
 import { readEvent } from '../../../src/backup/format/events.ts';
+import type { HistoryClient } from '../../../src/etcd/history-client.ts';
 import type { SeenPlace } from '../../../src/reconcile/places/sight.ts';
 import { otherEvent } from '../../backup/copy/other-writes.ts';
 import { failingStore } from '../../backup/failing-store.ts';
-import { never } from '../../backup/sample-log.ts';
+import { never, sampleRevision } from '../../backup/sample-log.ts';
 import { readBackOnly } from '../../backup/test-restores.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { FORMED, world } from './archiving-world.ts';
@@ -74,3 +75,40 @@ test.for([
     expect(places, 'what a recovery may read').toMatchObject([{ kind: 'holds' }, { kind: 'unreadable' }]);
   },
 );
+
+test.for([
+  { site: 'is only restarted', lastCommon: 100n, isContinued: true },
+  { site: 'is reverted without its archive', lastCommon: SNAPSHOT_REVISION, isContinued: false },
+])('the archive’s end is compared with a site that $site', async ({ lastCommon, isContinued }) => {
+  const { clock, member, begin, archived } = world();
+  const before = begin(FORMED);
+  await clock.runUntil(() => before.archiving.view().lastFull !== null, WAIT_MS_MAX);
+  member.write(10);
+  await archived(before);
+  before.stop.abort();
+  const end = member.revision;
+
+  member.write(10);
+  const get: HistoryClient['get'] = (key, revision) => {
+    const events = revision > 0n && revision <= lastCommon ? [...sampleRevision(revision).events] : [];
+    const put = events
+      .map(readEvent)
+      .find((event) => event.type === 'put' && Buffer.compare(event.key, key) === 0);
+    // A key that the next revision deletes was there.
+    const isDeleted = (revision + 1n) % 5n === 0n && events.length > 0;
+    return Promise.resolve(put ?? (isDeleted ? readEvent(otherEvent(revision)) : null));
+  };
+  const connectToHistory = (url: string): HistoryClient => ({ ...member.connect(url), get });
+  const { archiving } = begin({ ...before.record, generation: 2 }, { connectToHistory });
+  const hasDecided = (): boolean => {
+    const { archivedRevision, problem } = archiving.view();
+    return problem !== null || archivedRevision === String(member.revision);
+  };
+  await clock.runUntil(hasDecided, WAIT_MS_MAX);
+
+  expect(archiving.view().archivedRevision).toBe(String(isContinued ? member.revision : end));
+  const warnings = archiveWarningsOf(archiving.view(), clock.wallMs()).map(({ message }) => String(message));
+  expect(warnings).toEqual(
+    isContinued ? [] : [expect.stringMatching(/has other writes.*--archive-given-up/)],
+  );
+});
