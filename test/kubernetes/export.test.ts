@@ -35,9 +35,11 @@ test('an exported namespace is applied under another name, and serves beside the
   );
   await awaitServing('shop');
 
-  const key = `--encryption-provider-config ${trial.secrets}/encryption.key`;
-  const words = `backup get --namespace shop --at ${await archived(trial)} -o yaml --export ${key}`;
-  const { code, stdout, stderr } = await runCli(words.split(' '), { ETCD_MESOS_ARCHIVE: trial.etcd.archive });
+  const key = ['--encryption-provider-config', join(trial.secrets, 'encryption.key')];
+  const words = `backup get --namespace shop --at ${await archived(trial)} -o yaml --export`;
+  const { code, stdout, stderr } = await runCli([...words.split(' '), ...key], {
+    ETCD_MESOS_ARCHIVE: trial.etcd.archive,
+  });
   expect(code, stderr).toBe(0);
 
   const file = join(trial.etcd.directory, 'shop.yaml');
