@@ -1,7 +1,5 @@
+import { compareSpool } from '../backup/archiver/spool-check.ts';
 import { belongsTo, readSpoolFiles, type Stretch } from '../backup/archiver/spool-files.ts';
-import { laterOf } from '../backup/backend/revision-key.ts';
-import { readHistoryEnd, readLoggedUpTo } from '../backup/follow/history-end.ts';
-import { type EtcdEvent, readEvent } from '../backup/format/events.ts';
 import { type Archive, type Epoch, scanEpochs } from '../backup/log/archive.ts';
 import { lookAtSpool } from './places.ts';
 import type { ArchivingOptions } from './shared.ts';
@@ -37,42 +35,7 @@ export async function contradictsArchive(
   signal: AbortSignal,
 ): Promise<boolean> {
   const own = stretches.filter((stretch) => belongsTo(epoch, stretch));
-  if (own.length === 0) return false;
-
-  // The log may end within the spool, or have passed it long ago.
-  const spoolEnd = { epoch: epoch.document.epoch, revision: own.map(({ last }) => last).reduce(laterOf) };
-  const { events: atLogEnd } = await readHistoryEnd(archive, spoolEnd.epoch, signal);
-  const atSpoolEnd = await readLoggedUpTo(archive, spoolEnd, signal);
-
-  return await contradicts(own, [...atLogEnd, ...atSpoolEnd].map(readEvent), signal);
-}
-
-async function contradicts(
-  stretches: readonly Stretch[],
-  archived: readonly EtcdEvent[],
-  signal: AbortSignal,
-): Promise<boolean> {
-  for (const stretch of stretches) {
-    let missing = archived.filter(
-      ({ modRevision }) => stretch.after < modRevision && modRevision <= stretch.last,
-    );
-
-    for await (const spooled of readEvents(stretch, signal)) {
-      if (missing.length === 0) break;
-      missing = missing.filter((event) => Buffer.compare(event.keyValue, spooled.keyValue) !== 0);
-    }
-    if (missing.length > 0) return true;
-  }
-  return false;
-}
-
-async function* readEvents(stretch: Stretch, signal: AbortSignal): AsyncGenerator<EtcdEvent> {
-  for await (const entry of stretch.entries(signal)) {
-    if (entry.kind !== 'batch') continue;
-    for (const { events } of entry.batch.revisions) {
-      for (const event of events) yield readEvent(event);
-    }
-  }
+  return own.length > 0 && (await compareSpool(archive, epoch.document.epoch, own, signal)) === 'other';
 }
 
 async function renameFiles(

@@ -42,7 +42,11 @@ async function main(args: readonly string[]): Promise<void> {
     .exitOverride()
     .hook('preAction', (_, command) => applyDirectory(command))
     .hook('preAction', (_, command) =>
-      noteCircumstances({ location: command.opts(), directory: directoryOf(command) }),
+      noteCircumstances({
+        location: command.opts(),
+        sourceOf: (option) => command.getOptionValueSource(option),
+        directory: directoryOf(command),
+      }),
     )
     // Replace control characters, because error messages echo user input.
     .configureOutput({

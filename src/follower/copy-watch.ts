@@ -4,11 +4,10 @@ import { archiveIn } from '../archiving/places.ts';
 import { ownEpochsOf } from '../archiving/takeover.ts';
 import { isCopied } from '../backup/copy/copied-log.ts';
 import { compareEpoch, hasOwnWrites } from '../backup/copy/epoch-relation.ts';
-import { completeEndPin, readEndPins } from '../backup/follow/end-pins.ts';
+import { completeEndPin, type PinnedEnd, readEndPins } from '../backup/follow/end-pins.ts';
 import { readHistoryEnd } from '../backup/follow/history-end.ts';
 import { type Archive, scanEpochs } from '../backup/log/archive.ts';
 import { lastHeaderOf } from '../backup/log/log-end.ts';
-import type { Pin } from '../backup/log/stored-retention.ts';
 import { boundedStore, limited } from '../backup/store/bounded-store.ts';
 import { backoffMs } from '../base/backoff.ts';
 import { orAborted, withDeadline } from '../base/deadline.ts';
@@ -38,7 +37,7 @@ export class CopyWatch {
   /** Why the epoch must end. */
   contradiction: string | null = null;
   /** The end pins that keep writes which only the second location has. */
-  ownPins: readonly Pin[] = [];
+  ownPins: readonly PinnedEnd[] = [];
   readonly #options: CopyWatchOptions;
   #isCompared = false;
   /** Whether the location shows this writer's generation, which stops an earlier writer without the lock (rule F11). */

@@ -13,7 +13,8 @@ import { command, commandName, sentences, withMessageFields } from '../base/mess
 import { quote } from '../base/shell-quote.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { FollowerStatus } from '../protocol/api/follower-status.ts';
-import type { EndPin, FollowerView } from '../protocol/api/follower-view.ts';
+import type { EndPin, FollowedEndpoint, FollowerView } from '../protocol/api/follower-view.ts';
+import { REVISION_BUMP } from '../protocol/recovery/jobs.ts';
 
 /** The view of a follower that is not the writer. */
 export const NOTHING_ARCHIVED: Omit<PublishedArchive, 'place' | 'id' | 'state' | 'problem'> = {
@@ -33,7 +34,7 @@ export const NOTHING_ARCHIVED: Omit<PublishedArchive, 'place' | 'id' | 'state' |
 /** The second location's pin stands for both until it is removed, because the first's lacks the last writes. */
 export function viewEndPins(first: readonly EndPin[], second: readonly EndPin[]): EndPin[] {
   const complete = first.filter(({ epoch }) => !second.some((pin) => pin.epoch === epoch));
-  return [...complete.map(({ name, epoch, atMs }) => ({ name, epoch, atMs })), ...second];
+  return [...complete, ...second];
 }
 
 /** An operator may have chosen such a location, as for a trial, so these do not make `backup status` fail. */
@@ -90,7 +91,7 @@ function placeWarnings(view: FollowerView): readonly Finding[] {
   return found.filter(({ code }) => code !== 'archive-unfollowed' || hasMember(view));
 }
 
-function pinWarnings({ endPins }: FollowerView): readonly Finding[] {
+function pinWarnings({ endPins, endpoints }: FollowerView): readonly Finding[] {
   return endPins.map((pin) => {
     const { name, place } = pin;
     const location = place === undefined ? '' : ` --archive ${quote(place)}`;
@@ -98,12 +99,21 @@ function pinWarnings({ endPins }: FollowerView): readonly Finding[] {
     const unpin =
       place === undefined ? command('backup unpin', name) : commandName('backup unpin', `${name}${location}`);
     const where = place === undefined ? '' : ` in ${place}, which has the only copy of its last writes`;
+    const advice = endpoints.some((endpoint) => isRaisedAbove(endpoint, pin))
+      ? 'etcd has been restored since'
+      : sentences`If that was an accident, get the data back with ${restore}`;
 
     return {
       code: 'history-ended',
-      message: sentences`${describeEndPin(pin)}${where}. If that was an accident, get the data back with ${restore}. Once you do not need it, run ${unpin}`,
+      message: sentences`${describeEndPin(pin)}${where}. ${advice}. Once you do not need the pin, run ${unpin}`,
     };
   });
+}
+
+/** Only a restore that knew of the pinned revision takes etcd that far above it (rule D6). */
+function isRaisedAbove({ revision }: FollowedEndpoint, pin: EndPin): boolean {
+  if (revision === null || pin.revision === undefined) return false;
+  return BigInt(revision) >= BigInt(pin.revision) + REVISION_BUMP;
 }
 
 function writerConditions(view: FollowerView): readonly Finding[] {

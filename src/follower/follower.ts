@@ -3,11 +3,10 @@ import { findWriter, WATCH_MS } from '../archiving/living-writer.ts';
 import { setAsideStaleSpool } from '../archiving/stale-spool.ts';
 import type { TakenFull } from '../archiving/verified-fulls.ts';
 import { ArchiveError } from '../backup/errors.ts';
-import { readEndPins } from '../backup/follow/end-pins.ts';
+import { type PinnedEnd, readEndPins } from '../backup/follow/end-pins.ts';
 import { FollowedCluster } from '../backup/follow/followed-cluster.ts';
 import { isPredecessor, writerName } from '../backup/follow/follower-names.ts';
 import type { Archive } from '../backup/log/archive.ts';
-import type { Pin } from '../backup/log/stored-retention.ts';
 import { backoffMs } from '../base/backoff.ts';
 import { orAborted, withDeadline } from '../base/deadline.ts';
 import { formatAge } from '../base/duration.ts';
@@ -66,7 +65,7 @@ export class Follower {
   #session: WriterSession | null = null;
   #lastWritten: PublishedArchive | null = null;
   #epoch: number | null = null;
-  #endPins: readonly Pin[] = [];
+  #endPins: readonly PinnedEnd[] = [];
   /** A session knows more of its history than it has stored, so what it has found out is kept. */
   #ended: { readonly epoch: number; readonly reason: string } | null = null;
 

@@ -7,7 +7,6 @@ import { completeEndPins, readEndPins } from '../backup/follow/end-pins.ts';
 import { readRaftPosition } from '../backup/follow/raft-position.ts';
 import { reopenArchive } from '../backup/log/archive.ts';
 import { putSign } from '../backup/log/sign-of-life.ts';
-import type { Pin } from '../backup/log/stored-retention.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
@@ -29,7 +28,7 @@ export class WriterSession {
   usersProblem: string | null = null;
   readonly #context: FollowerContext;
   readonly #claim: Claim;
-  readonly #onPins: (pins: readonly Pin[]) => void;
+  readonly #onPins: (pins: readonly EndPin[]) => void;
   readonly #copyWatch: CopyWatch | undefined;
   #isReplaced = false;
   /** Why the last renewal of the Raft position has failed. */
@@ -39,7 +38,7 @@ export class WriterSession {
     context: FollowerContext,
     claim: Claim,
     memory: FollowerMemory,
-    onPins: (pins: readonly Pin[]) => void,
+    onPins: (pins: readonly EndPin[]) => void,
   ) {
     this.#context = context;
     this.#claim = claim;
@@ -100,7 +99,7 @@ export class WriterSession {
   /** The end pins that keep writes which only the second location has. */
   get copyPins(): readonly EndPin[] {
     const place = this.#context.access.copy?.location;
-    return (this.#copyWatch?.ownPins ?? []).map(({ name, epoch, atMs }) => ({ name, epoch, atMs, place }));
+    return (this.#copyWatch?.ownPins ?? []).map((pin) => ({ ...pin, place }));
   }
 
   get #divergence(): string | null {

@@ -1,5 +1,7 @@
-import { findAncestry } from '../backup/restore/ancestry.ts';
+import { revisionOf } from '../backup/log/full.ts';
+import { findAncestry, withAllFulls } from '../backup/restore/ancestry.ts';
 import { whyBeyondArchive } from '../backup/restore/archive-end.ts';
+import { findFreshStart } from '../backup/restore/earlier-epochs.ts';
 import type { RestorePlan } from '../backup/restore/restore-plan.ts';
 import { parseTarget } from '../backup/restore/restore-target.ts';
 import { command, sentences } from '../base/message.ts';
@@ -89,13 +91,9 @@ export async function awaitArchived(known: bigint, guard: ArchiveGuard, lost: st
 }
 
 /** Returns why nothing may be overwritten in a cluster that has no scheduler, or `null` if it may (rule F5). */
-export async function whyNoOverwrite(
-  point: RestorePlan,
-  known: bigint,
-  guard: ArchiveGuard,
-): Promise<string | null> {
+export async function whyNoOverwrite(known: bigint, guard: ArchiveGuard): Promise<string | null> {
   if (!guard.isOwnArchive)
-    return (await whyNotContinued(point, guard)) ?? 'the archive has only just begun to follow this cluster';
+    return (await whyNotContinued(guard)) ?? 'the archive has only just begun to follow this cluster';
 
   try {
     await awaitArchived(known, guard, 'so no follower seems to keep it up to date');
@@ -103,32 +101,41 @@ export async function whyNoOverwrite(
     if (error instanceof UndoError) return error.message;
     throw error;
   }
-  return await whyNotContinued(point, guard);
+  return await whyNotContinued(guard);
 }
 
 /** Somebody may have restored or replaced the cluster while a question waited for its answer. */
-export async function checkStillContinued(point: RestorePlan, guard: ArchiveGuard): Promise<void> {
-  const why = await whyNotContinued(point, guard);
+export async function checkStillContinued(guard: ArchiveGuard): Promise<void> {
+  const why = await whyNotContinued(guard);
   if (why !== null)
     throw new UndoError('not-archived', why, { hint: 'Run this command again for a new preview.' });
 }
 
-/** The point's epoch has the past values, and the newest one must have those that are overwritten. */
-async function whyNotContinued(
-  point: RestorePlan,
-  { target, history }: ArchiveGuard,
-): Promise<string | null> {
+/** The newest epoch must have the values that are overwritten. The past ones may come from any epoch. */
+async function whyNotContinued({ target, history }: ArchiveGuard): Promise<string | null> {
   if (target.kind === 'scheduled') return null;
 
-  const newest = await findAncestry(history.archive, null, history.signal);
-  for (const epoch of new Set([point.ancestry.epoch.document.epoch, newest.epoch.document.epoch])) {
-    const found = await target.checkContinuity(history, epoch);
-    if (found.kind === 'same') continue;
+  const { epoch } = (await findAncestry(history.archive, null, history.signal)).epoch.document;
+  const found = await target.checkContinuity(history, epoch);
+  if (found.kind === 'same') return null;
 
-    const verdict = found.kind === 'other' ? 'does not continue' : 'is not known to continue';
-    return `the cluster ${verdict} epoch ${epoch} of this archive: ${found.reason}`;
-  }
-  return null;
+  const verdict = found.kind === 'other' ? 'does not continue' : 'is not known to continue';
+  return `the cluster ${verdict} epoch ${epoch} of this archive: ${found.reason}`;
+}
+
+/** An undo spares the keys that were written after `until`, and knows them by their revisions. */
+export async function whyUntilIsAmbiguous(
+  point: RestorePlan,
+  until: bigint,
+  { archive, signal }: Reading,
+): Promise<string | null> {
+  const newest = await findAncestry(archive, null, signal);
+  const start = findFreshStart(newest);
+  if (start === null || start.epoch <= point.ancestry.epoch.document.epoch) return null;
+
+  const { fulls } = await withAllFulls(archive, newest, signal);
+  if (fulls.every((full) => revisionOf(full) >= until)) return null;
+  return `epoch ${start.epoch} uses the revisions before --until again, so its writes cannot be told from those to undo`;
 }
 
 /** @param look resolves with a point, or with the reason to wait */

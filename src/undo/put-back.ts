@@ -99,7 +99,7 @@ async function mayWrite(selected: Selected, prepared: PreparedUndo, ports: Clust
   if (plan.count === 0 || request.isDryRun || !(await ports.confirm(prepared))) return false;
 
   await checkCluster();
-  if (overwrites) await checkStillContinued(log.point, log.guard);
+  if (overwrites) await checkStillContinued(log.guard);
   return true;
 }
 

@@ -2,7 +2,7 @@ import { UnwatchedTimeError } from '../backup/restore/inexact-time.ts';
 import { RestoreError } from '../backup/restore/restore-error.ts';
 import type { RestorePlan } from '../backup/restore/restore-plan.ts';
 import { parseTarget } from '../backup/restore/restore-target.ts';
-import { type ArchiveGuard, coveredPoint, whyNoOverwrite } from './archive-guard.ts';
+import { type ArchiveGuard, coveredPoint, whyNoOverwrite, whyUntilIsAmbiguous } from './archive-guard.ts';
 import { findScope, type PastState, stateAt } from './history/history.ts';
 import type { Scope, Selection } from './history/selection.ts';
 import { findSnapshotScope, type Snapshot } from './history/snapshot.ts';
@@ -79,7 +79,8 @@ export async function selectInArchive(request: UndoRequest, ports: UndoPorts): P
   if (target.kind === 'external') {
     // The volumes cannot wait for a follower.
     await protectSelectedVolumes(selection, { client, etcdPrefixes, protect, signal });
-    whyOnlyMissing = await whyNoOverwrite(point, known, guard);
+    whyOnlyMissing = await whyNoOverwrite(known, guard);
+    if (until !== null) whyOnlyMissing ??= await whyUntilIsAmbiguous(point, until, history);
     guard = { ...guard, isOwnArchive: whyOnlyMissing === null };
   }
 

@@ -54,7 +54,7 @@ export async function runUndo(request: UndoRequest, ports: UndoPorts): Promise<U
   }
   if (!(await ports.confirmStop(planned))) return null;
 
-  await checkStillContinued(point, guard);
+  await checkStillContinued(guard);
   await stopDeletion(stop, unmarkings.length, selected, ports);
   const report = await putBack(selected, ports, stop.stopped).catch((cause: unknown) => {
     throw unfinished('the deletion is stopped, but no missing key has come back', cause);

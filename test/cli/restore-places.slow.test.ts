@@ -1,6 +1,5 @@
-import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { describe, expect, test } from 'vitest';
 import { fullName } from '../../src/backup/format/object-keys.ts';
@@ -9,9 +8,9 @@ import { loadFollowerState } from '../../src/runtime/follower/follower-state.ts'
 import { createSystemIds } from '../../src/runtime/machine/ids.ts';
 import { openFileStateStore } from '../../src/runtime/state/file-state-store.ts';
 import { otherRevisions } from '../backup/copy/other-writes.ts';
-import { sampleWriter } from '../backup/sample-log.ts';
+import { sampleRevisions, sampleWriter } from '../backup/sample-log.ts';
 import type { CliResult } from './run-cli.ts';
-import { pinEnd, TwoLocations, timeOf } from './two-locations.ts';
+import { damageFulls, hang, pinEnd, TwoLocations, timeOf } from './two-locations.ts';
 
 const FIRST_FULL = fullName(timeOf(1, 11), 1);
 
@@ -22,18 +21,6 @@ function at(epoch: number, revision: number): string {
 function reportOf({ code, stdout, stderr }: CliResult): unknown {
   expect(code, stderr).toBe(0);
   return JSON.parse(stdout);
-}
-
-/** Opening a pipe that has no writer blocks a thread, as a dead mount does. */
-function hang(directory: string): void {
-  mkdirSync(directory);
-  execFileSync('mkfifo', [`${directory}/archive.json`]);
-}
-
-function damageFulls(directory: string): void {
-  const files = globSync(`${directory}/**/fulls/*/*`).filter((file) => !file.endsWith('full.json'));
-  expect(files).not.toEqual([]);
-  for (const file of files) writeFileSync(file, readFileSync(file).reverse());
 }
 
 describe('the choice between two locations', () => {
@@ -68,18 +55,6 @@ describe('the choice between two locations', () => {
     },
   );
 
-  test('a command that reads the history names a second location that has more', async (context) => {
-    const site = new TwoLocations(context);
-    await site.write('first', 20);
-    await site.write('second', 30);
-
-    const { code, stderr } = await site.run('backup', 'log', '--summary');
-    expect(code).toBe(0);
-    expect(stderr.replaceAll(/\s+/g, ' ')).toContain(
-      'has more than the first: it reaches revision 30 of epoch 1',
-    );
-  });
-
   test('the first is used if the second lags, and a failure names both', async (context) => {
     const site = new TwoLocations(context);
     await site.write('first', 30);
@@ -110,7 +85,10 @@ describe('the choice between two locations', () => {
     expect(reportOf(await site.restore('--json', '--to', 'pin:end-of-epoch-1'))).toMatchObject({
       place: second,
     });
-    expect((await site.restore('--to', '14')).stderr).toContain('add --epoch 2');
+
+    const number = await site.restore('--json', '--to', '14');
+    expect(reportOf(number)).toMatchObject({ epoch: 2, place: second });
+    expect(number.stderr).toContain('add --epoch 1');
   });
 
   test.for(['follower', 'scheduler'] as const)(
@@ -229,7 +207,7 @@ describe('a location that fails', () => {
       site.restore('--to', '21'),
       site.run('backup', 'list'),
     ]);
-    expect(results.map(({ code }) => code)).toEqual([0, 1, 1]);
+    expect(results.map(({ code }) => code)).toEqual([0, 1, 0]);
     for (const { stdout, stderr } of results) {
       expect(stdout + stderr).toContain(`${site.path('first')} did not respond within 5000 ms`);
       expect(stdout + stderr).toMatch(/revision 20|to 20/);
@@ -263,33 +241,89 @@ test('`backup list` keeps its JSON, and adds the second location', async (contex
 
   const alone = reportOf(await site.run('backup', 'list', '--json', '--archive', site.path('first')));
   const copy = reportOf(await site.run('backup', 'list', '--json', '--archive', site.path('second')));
-  const notes = [expect.stringContaining('has more than the first: it reaches revision 30 of epoch 1')];
-  expect(reportOf(await site.run('backup', 'list', '--json'))).toEqual({ ...(alone as object), copy, notes });
+  const { source, ...second } = copy as { source: object };
+  expect(reportOf(await site.run('backup', 'list', '--json'))).toEqual({
+    ...(alone as object),
+    copy: second,
+    source: { ...source, location: 'second' },
+  });
 
   expect((await site.run('backup', 'list')).stdout).toMatch(/to 20 .*second backup location\n.*to 30 /s);
 });
 
 describe('a spool on this host', () => {
   test.for([
-    ['follower', 'state', 'A follower needs no etcd'],
-    ['follower', 'home/.local/state/etcd-mesos/follower', 'A follower needs no etcd'],
-    ['scheduler', 'state', 'Only the scheduler'],
-  ] as const)('of a %s in %s is named if it has more', async ([host, stateDir, remedy], context) => {
+    ['follower', 'state'],
+    ['follower', 'home/.local/state/etcd-mesos/follower'],
+    ['scheduler', 'state'],
+  ] as const)('of a %s in %s is read if it has more', async ([host, stateDir], context) => {
     const site = new TwoLocations(context, host);
     await site.spool(stateDir, await site.write('first', 20), 21, 25);
+    const spool = site.path(`${stateDir}/spool`);
 
-    const sentence = `the spool ${site.path(stateDir)}/spool has writes that are not archived, up to revision 25 of epoch 1`;
-    for (const { stdout, stderr } of [
-      await site.restore(),
-      await site.restore('--to', '25'),
-      await site.run('backup', 'list'),
-    ]) {
-      expect(stdout + stderr).toContain(sentence);
-      expect(stdout + stderr).toContain(remedy);
-    }
+    const head = await site.restore('--json');
+    expect(reportOf(head)).toMatchObject({ revision: '25', source: { location: 'first', spool } });
+    expect(head.stderr).toContain(`with the spool ${spool}, which continues it up to revision 25 of epoch 1`);
+    expect((await site.run('backup', 'list')).stdout).toMatch(/can be restored: .* to 25 /);
 
     await site.write('second', 25);
     expect((await site.restore()).stdout).not.toContain('the spool');
+  });
+
+  test('continues the second location, but not across missing revisions', async (context) => {
+    const site = new TwoLocations(context);
+    await site.spool('state', await site.write('second', 20), 21, 25);
+    expect(reportOf(await site.restore('--json'))).toMatchObject({
+      revision: '25',
+      place: site.path('second'),
+    });
+
+    const apart = new TwoLocations(context);
+    await apart.spool('state', await apart.write('second', 20), 22, 25);
+    expect(reportOf(await apart.restore('--json'))).toMatchObject({
+      revision: '20',
+      notes: expect.arrayContaining([
+        expect.stringContaining('up to revision 25 of epoch 1. They are left out'),
+      ]),
+    });
+  });
+
+  test('is left out if the log has other writes under its revisions', async (context) => {
+    const site = new TwoLocations(context);
+    const written = await site.write('first', 20);
+    await site.spool('state', written, 21, 25);
+
+    const log = await sampleWriter(written, 2);
+    await log.write({ atMs: timeOf(1, 21), leases: [], revisions: otherRevisions(21n, 22n) });
+    await log.close();
+
+    const restored = await site.restore('--json');
+    expect(reportOf(restored)).toMatchObject({ revision: '22', source: { spool: null } });
+    expect(restored.stderr).toContain('They are left out');
+  });
+
+  test('needs a write in common with a second location that its follower has not compared', async (context) => {
+    const site = new TwoLocations(context);
+    const written = await site.write('second', 20);
+    await site.spool('state', written, 21, 25);
+
+    const named = await site.restore('--json', '--archive', site.path('second'));
+    expect(reportOf(named)).toMatchObject({ revision: '20' });
+
+    const store = await openFileStateStore(site.path('state'));
+    const { saveState } = await loadFollowerState(store, site.path('state'), createSystemIds());
+    context.onTestFinished(() => store.close());
+    await saveState({
+      id: 'f1',
+      archive: { id: 'a1', place: site.path('first') },
+      copyUncheckedSince: 'claim',
+    });
+    expect(reportOf(await site.restore('--json'))).toMatchObject({ revision: '20' });
+
+    const log = await sampleWriter(written, 2);
+    await log.write({ atMs: timeOf(1, 21), leases: [], revisions: sampleRevisions(21n, 21n) });
+    await log.close();
+    expect(reportOf(await site.restore('--json'))).toMatchObject({ revision: '25' });
   });
 
   test('of another archive is ignored, but one that cannot be read is named', async (context) => {
@@ -312,13 +346,13 @@ describe('a spool on this host', () => {
   });
 });
 
-test('a refusal from the second location names the --archive for the next command', async (context) => {
+test('the advice of a refusal reads the same locations as the command', async (context) => {
   const site = new TwoLocations(context, 'follower');
   await site.write('second', 30);
 
-  const { code, stderr } = await site.restore('--to', '40');
-  expect([code, stderr]).toEqual([
+  const { code, stderr } = await site.restore('--to', 'pin:absent');
+  expect([code, stderr.replaceAll(/\s+/g, ' ')]).toEqual([
     1,
-    expect.stringContaining(`other command --archive ${site.path('second')}`),
+    expect.stringContaining(`backup list --config ${site.path('config')}\``),
   ]);
 });

@@ -2,7 +2,7 @@ import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:
 import { expect, type TestContext, test } from 'vitest';
 import { openBackend } from '../../src/backup/backend/backend.ts';
 import { checkedDatabase } from '../../src/backup/backend/snapshot-file.ts';
-import type { PlacesOutcome } from '../../src/runtime/restore/restore-from-places.ts';
+import type { BackupsOutcome } from '../../src/runtime/restore/restore-backups.ts';
 import { listFulls } from '../backup/listings.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
 import { never, sampleRevisions, sampleWriter } from '../backup/sample-log.ts';
@@ -25,11 +25,11 @@ async function addRaisedEpoch(site: TwoLocations, location: 'first' | 'second'):
   await log.close();
 }
 
-async function restore(site: TwoLocations, ...words: readonly string[]): Promise<PlacesOutcome> {
+async function restore(site: TwoLocations, ...words: readonly string[]): Promise<BackupsOutcome> {
   const { code, stdout, stderr } = await site.restore('--json', ...words);
   expect(code, stderr).toBe(0);
 
-  const outcome = JSON.parse(stdout) as PlacesOutcome;
+  const outcome = JSON.parse(stdout) as BackupsOutcome;
   const backend = await openBackend(await checkedDatabase(createMemoryFile(readFileSync(outcome.output))));
   expect(String(backend.revision)).toBe(outcome.headRevision);
   return outcome;
@@ -80,7 +80,8 @@ test('the spool counts', async (context) => {
   const { site, written } = await createSite(context);
   await site.spool('state', written, 31, 45);
 
-  expect(await restore(site)).toMatchObject({ revision: '30', headRevision: '1000000045' });
+  expect(await restore(site)).toMatchObject({ revision: '45', headRevision: '1000000045' });
+  expect(await restore(site, '--to', '30')).toMatchObject({ revision: '30', headRevision: '1000000045' });
 });
 
 test('a location or a later epoch that cannot be read is taken to hide a raise', async (context) => {
@@ -126,7 +127,7 @@ test('several members get one command, which gives every host the same', async (
     await site.run('restore', '--json', '--initial-cluster', MEMBERS, ...member('a')),
   );
   expect(existsSync(site.path('a'))).toBe(false);
-  const first = JSON.parse((await runCli(words)).stdout) as PlacesOutcome;
+  const first = JSON.parse((await runCli(words)).stdout) as BackupsOutcome;
   expect(first).toMatchObject({ revision: '30', headRevision: '1000000030' });
 
   // The next host finds a longer archive and a spool.
@@ -140,6 +141,41 @@ test('several members get one command, which gives every host the same', async (
     headRevision: '1000000030',
     highestKnownRevision: '45',
     clusterToken: first.clusterToken ?? expect.unreachable(),
+  });
+});
+
+test('several members get a spool’s writes through one file, or all do without them', async (context) => {
+  const { site, written } = await createSite(context);
+  await site.spool('state', written, 31, 45);
+  const member = [
+    '--data-dir',
+    site.path('a'),
+    '--name',
+    'a',
+    '--initial-advertise-peer-urls',
+    'http://a:2380',
+  ];
+
+  for (const more of [[], ['--raise-by', '1000000000']]) {
+    const refused = await site.run('restore', '--json', '--initial-cluster', MEMBERS, ...member, ...more);
+    expect([refused.code, refused.stderr]).toEqual([
+      2,
+      expect.stringMatching(/etcdutl\s+snapshot\s+restore/),
+    ]);
+  }
+  expect(existsSync(site.path('a'))).toBe(false);
+
+  const { stderr } = await site.run('restore', '--json', '--initial-cluster', MEMBERS, ...member);
+  const [forFile = '', without = ''] = stderr.match(/(?<= )restore --to .*/g) ?? [];
+
+  const file = await runCli(forFile.replace('restored.db', site.path('all.db')).split(' '));
+  expect(JSON.parse(file.stdout)).toMatchObject({ revision: '45', output: site.path('all.db') });
+
+  const directory = await runCli(without.split(' '));
+  expect(JSON.parse(directory.stdout)).toMatchObject({
+    revision: '30',
+    headRevision: '1000000045',
+    source: { spool: null },
   });
 });
 

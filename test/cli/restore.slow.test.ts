@@ -247,6 +247,7 @@ test('the output of a restore has all details', async () => {
     {
       method: 'replay',
       place: 's3://backups/etcd',
+      source: { location: 'first', place: 's3://backups/etcd', spool: null },
       archiveId: 'a1',
       epoch: 2,
       clusterId: 'abc',

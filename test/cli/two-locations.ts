@@ -1,7 +1,8 @@
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { TestContext } from 'vitest';
+import { expect, type TestContext } from 'vitest';
 import { Spool } from '../../src/backup/archiver/spool.ts';
 import type { Batch } from '../../src/backup/format/batch.ts';
 import { type Archive, beginEpoch, createArchive, type Epoch } from '../../src/backup/log/archive.ts';
@@ -135,6 +136,18 @@ export async function pinEnd({ archive, epoch }: WrittenEpoch, full: string): Pr
   const number = epoch.document.epoch;
   const pins = [{ name: `end-of-epoch-${number}`, epoch: number, full, atMs: clock.wallMs() }];
   await changeRetention(archive, () => ({ pins }), never);
+}
+
+/** Opening a pipe that has no writer blocks a thread, as a dead mount does. */
+export function hang(directory: string): void {
+  mkdirSync(directory);
+  execFileSync('mkfifo', [`${directory}/archive.json`]);
+}
+
+export function damageFulls(directory: string): void {
+  const files = globSync(`${directory}/**/fulls/*/*`).filter((file) => !file.endsWith('full.json'));
+  expect(files).not.toEqual([]);
+  for (const file of files) writeFileSync(file, readFileSync(file).reverse());
 }
 
 function batchOf(epoch: number, revision: number): Batch {

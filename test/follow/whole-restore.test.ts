@@ -1,4 +1,6 @@
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { assessFollower } from '../../src/follower/follower-status.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { toArguments } from './kubeadm.ts';
 import { initialCluster } from './member.ts';
@@ -44,4 +46,60 @@ test('only members with the same data form a cluster, and an undo then names the
   };
   const { code, stderr } = await runCli(['backup', 'undo', '/ledger/1', '--dry-run', ...toArguments(flags)]);
   expect([code, stderr]).toEqual([0, expect.stringContaining(`For revision ${earlier.revision} of epoch 1`)]);
+});
+
+test('a bad write from before a loss and a restore is found and reverted, also from the second location', async (context) => {
+  const trial = await startTrial(context);
+  const { member } = trial;
+  const second = trial.path('second');
+  const follower = await trial.follow({ 'archive-copy': second });
+
+  const good = (await member.client.put('/app/vat').value('19')).header.revision;
+  await member.client.put('/app/vat').value('91');
+  const last = await trial.writeAndArchive(follower);
+
+  await member.stop();
+  member.deleteData();
+  await member.start(initialCluster([member]));
+  await member.client.put('/written/to/the/empty/etcd').value('');
+  const emptied = await follower.awaitArchived(2, 2);
+  expect(JSON.stringify(assessFollower(emptied, []).warnings)).toContain('get the data back');
+
+  await member.stop();
+  member.deleteData();
+  await trial.run('restore', {
+    archive: trial.archive,
+    to: 'pin:end-of-epoch-1',
+    ...member.identity,
+    ...initialCluster([member]),
+  });
+  await member.start();
+  const restored = await follower.awaitArchived(last.revision + 1_000_000_000, 3);
+  expect(restored.endPins).toHaveLength(2);
+  expect(JSON.stringify(assessFollower(restored, []).warnings)).not.toContain('get the data back');
+
+  await follower.awaitView(
+    'the second location',
+    ({ archive }) => Number(archive.copy?.copiedRevision) >= 1_000_000_000,
+  );
+  await follower.kill();
+  renameSync(trial.archive, trial.path('away'));
+
+  const config = trial.path('config');
+  mkdirSync(config);
+  writeFileSync(
+    `${config}/follower.json`,
+    JSON.stringify({ archive: trial.archive, 'archive-copy': second }),
+  );
+
+  const log = await trial.run('backup log /app/vat --values', { config, from: '1h ago' });
+  expect(log).toMatch(/ 19\n.* 91\n.*add --epoch 1\./s);
+
+  const flags = { config, endpoints: member.url, ...trial.setUp.client, epoch: '1', to: good };
+  const report = JSON.parse(await trial.run('backup undo /app/vat --overwrite --yes --json', flags));
+  expect(await member.client.get('/app/vat').string()).toBe('19');
+  expect(report).toMatchObject({
+    source: { location: 'second' },
+    result: { undoCommand: expect.not.stringContaining('--archive') },
+  });
 });

@@ -84,3 +84,16 @@ test('a full backup needs the token and the writer', async () => {
     hint: expect.stringContaining('on cp2'),
   });
 });
+
+test.for([
+  ['an emptied etcd', '1', true],
+  ['an etcd that has only overtaken the pin', '5000', true],
+  ['an etcd that was restored above the pin', '1000000554', false],
+] as const)('an end pin advises a restore only until it is done: %s', ([, revision, isAdvised]) => {
+  const endPins = [{ ...END_PIN, revision: '554' }];
+  const { warnings } = sampleFollower({ endPins, endpoints: [{ ...SERVING, revision }] });
+  const message = warnings.find(({ code }) => code === 'history-ended')?.message ?? '';
+
+  expect(message).toContain('unpin end-of-epoch-1');
+  expect(message.includes('--to pin:end-of-epoch-1')).toBe(isAdvised);
+});

@@ -3,7 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Etcd3, IKeyValue, IRequestOp } from 'etcd3';
 import { expect, onTestFinished } from 'vitest';
+import { openBackups } from '../../src/backup/reading/open-backups.ts';
 import { createUndoClient } from '../../src/etcd/undo-client.ts';
+import { findBackupSources } from '../../src/install/setup/backup-sources.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { withHistory } from '../../src/runtime/history/history.ts';
 import type { UndoRequest } from '../../src/undo/request.ts';
@@ -91,7 +93,14 @@ export async function startUndoWorld(binary: EtcdBinary, more: readonly string[]
         ...given,
       };
       const ignore = () => undefined;
-      const report = await withHistory({ archive }, ignore, (history) =>
+      const control = {
+        workDir: undefined,
+        onProgress: ignore,
+        onNote: ignore,
+        signal: new AbortController().signal,
+      };
+      const backups = await openBackups(await findBackupSources({ archive }, true), { moments: [] }, control);
+      const report = await withHistory(backups, control, (history) =>
         runUndo(request, {
           ...{ history, client: writer, clock, preview: ignore, remark: ignore, onProgress: ignore },
           target: { kind: 'scheduled' },

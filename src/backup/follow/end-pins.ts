@@ -1,7 +1,9 @@
 import { describeError, hasCode } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { isDamage } from '../errors.ts';
-import { type Archive, type Epoch, scanEpochs } from '../log/archive.ts';
+import { fullDocumentSchema } from '../format/documents.ts';
+import { fullKey } from '../format/object-keys.ts';
+import { type Archive, type Epoch, loadDocument, scanEpochs } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
 import { findBounds } from '../log/log-search.ts';
 import { changeRetention, isPinOf, type Pin, readRetention, withoutPins } from '../log/stored-retention.ts';
@@ -21,14 +23,35 @@ export interface EndPinOptions {
   readonly log: Logger;
 }
 
-export async function readEndPins(archive: Archive, signal: AbortSignal): Promise<readonly Pin[]> {
+export interface PinnedEnd extends Omit<Pin, 'full'> {
+  /** Absent if the pinned backup cannot be read. */
+  readonly revision?: string | undefined;
+}
+
+export async function readEndPins(archive: Archive, signal: AbortSignal): Promise<readonly PinnedEnd[]> {
   try {
-    return selectEndPins(archive, (await readRetention(archive, signal)).pins);
+    const pins = selectEndPins(archive, (await readRetention(archive, signal)).pins);
+    return await Promise.all(pins.map((pin) => withRevision(archive, pin, signal)));
   } catch (error) {
     // The survey reports this damage, and nothing is pruned while it lasts.
     if (!isDamage(error)) throw error;
     return [];
   }
+}
+
+/** The revision only improves the advice, so the pin is shown whatever has become of its backup. */
+async function withRevision(
+  archive: Archive,
+  { name, epoch, atMs, full }: Pin,
+  signal: AbortSignal,
+): Promise<PinnedEnd> {
+  const document = await loadDocument(
+    archive,
+    { key: fullKey(epoch, full) },
+    fullDocumentSchema,
+    signal,
+  ).catch(() => null);
+  return { name, epoch, atMs, revision: document?.revision ?? undefined };
 }
 
 /**

@@ -1,5 +1,5 @@
 import type { Gap } from '../format/documents.ts';
-import type { Archive, Epoch } from '../log/archive.ts';
+import type { Archive } from '../log/archive.ts';
 import type { Pin } from '../log/stored-retention.ts';
 import type { RestoreTarget } from '../restore/restore-target.ts';
 
@@ -50,15 +50,6 @@ export function selectEndPins(archive: Pick<Archive, 'owner'>, pins: readonly Pi
 export function describeEndPin({ name, epoch, atMs }: Pick<Pin, 'name' | 'epoch' | 'atMs'>): string {
   const time = new Date(atMs).toISOString();
   return `etcd was found emptied, restored or replaced at ${time}, and pin:${name} keeps the last state of epoch ${epoch}`;
-}
-
-/** A follower's epoch inherits nothing, so a reader sees no earlier one unless asked to. `null` if there is none. */
-export function describeEarlierEpoch(archive: Pick<Archive, 'owner'>, { document }: Epoch): string | null {
-  const { epoch, createdAtMs } = document;
-  if (!isFollowed(archive) || epoch === 1) return null;
-
-  const time = new Date(createdAtMs).toISOString();
-  return `Epoch ${epoch} began at ${time}, when etcd was found emptied, restored or replaced. For the data from before, use --epoch ${epoch - 1}.`;
 }
 
 /** A compaction that causes a gap also removes the revision by which a follower recognises the history (rule F2). */

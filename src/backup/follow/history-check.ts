@@ -58,11 +58,31 @@ export async function checkHistory(
   const last = results.filter((_, index) => events[index]?.modRevision === end.revision);
   // Every etcd begins at revision 1, with no keys.
   if (last.includes('equal') || end.revision <= 1n) return { kind: 'same', status };
+  if (end.raisedTo === end.revision && (await hasRestoredWrite(client, events, end.revision, signal)))
+    return { kind: 'same', status };
 
   const reason = last.includes('compacted')
     ? `etcd has compacted revision ${end.revision}, the last in the archive`
     : `the archive has no writes of revision ${end.revision} that can be compared`;
   return { kind: 'unchecked', reason, status };
+}
+
+/** A raised revision has no write of its own, but shows the last one that was restored. */
+async function hasRestoredWrite(
+  client: HistoryClient,
+  events: readonly EtcdEvent[],
+  raisedTo: bigint,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const put = events.findLast(
+    (event, index) =>
+      event.type === 'put' &&
+      !events.slice(index + 1).some(({ key }) => Buffer.compare(key, event.key) === 0),
+  );
+  if (put === undefined) return false;
+
+  const found = await getUnlessCompacted(client, put.key, raisedTo, signal);
+  return found !== null && found !== 'compacted' && isResult(found, put);
 }
 
 /** One transaction can delete a range and write a key in it, in either order. A read shows only the key's last event. */

@@ -10,6 +10,7 @@ import {
   revisionOf as revisionInKey,
 } from '../backend/revision-key.ts';
 import { isDamage } from '../errors.ts';
+import { readEvent } from '../format/events.ts';
 import { fullDataKey } from '../format/object-keys.ts';
 import type { Archive } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
@@ -31,11 +32,13 @@ export interface HistoryEnd {
    */
   readonly events: readonly Uint8Array[];
   readonly position: RaftPosition | null;
+  /** The revision to which a restore has raised the last of `events`. It has no write of its own. */
+  readonly raisedTo?: bigint;
   /** Why some of the last events cannot be read. */
   readonly damage?: string;
 }
 
-type LastEvents = Pick<HistoryEnd, 'events' | 'damage'>;
+type LastEvents = Pick<HistoryEnd, 'events' | 'damage' | 'raisedTo'>;
 
 /** More than one event is compared, because a client may repeat its last write after a restore. */
 export const EVENTS_MAX = 16;
@@ -86,7 +89,21 @@ async function readLastEvents(
   if (full === undefined || revisionOf(full) <= loggedRevision) return logged;
 
   const inFull = await unlessDamaged(readLastInFull(archive, full, signal));
-  return { ...logged, ...inFull, events: [...logged.events, ...inFull.events] };
+  const found = { ...logged, ...inFull, events: [...logged.events, ...inFull.events] };
+
+  const last = inFull.events.at(-1);
+  const lacksRevision = last !== undefined && readEvent(last).modRevision < revisionOf(full);
+  const isRaised = lacksRevision && (await endsWithRaise(archive, full, signal));
+  return isRaised ? { ...found, raisedTo: revisionOf(full) } : found;
+}
+
+async function endsWithRaise(archive: Archive, full: Full, signal: AbortSignal): Promise<boolean> {
+  const { keys } = await openFull(archive, full, signal);
+  return (await keys.last())?.value.length === 0;
+}
+
+function openFull({ store }: Archive, { name, document }: Full, signal: AbortSignal): Promise<EtcdBackend> {
+  return openBackend(databaseFile(store, fullDataKey(document.epoch, name), document, signal));
 }
 
 /** Returns the last events that the epoch's log has up to this revision. */
@@ -144,12 +161,11 @@ async function readLastLogged(
 
 /** Returns the records of the database's last page as events. Reads a few pages, whatever the size of the backup. */
 export async function readLastInFull(
-  { store }: Archive,
-  { name, document }: Full,
+  archive: Archive,
+  full: Full,
   signal: AbortSignal,
 ): Promise<readonly Uint8Array[]> {
-  const file = databaseFile(store, fullDataKey(document.epoch, name), document, signal);
-  const backend = await openBackend(file);
+  const backend = await openFull(archive, full, signal);
   const { leaf } = await backend.keys.rightEdge();
 
   const first = firstKeyOf(backend.revision);

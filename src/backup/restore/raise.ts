@@ -31,11 +31,15 @@ export function findReach(restored: Position, ends: readonly Position[], unreadL
   return { highest, unread: unreadLocations + unreadEpochs.size };
 }
 
+export function raiseAbove(restored: Position, { highest, unread }: Reach): bigint {
+  return highest.revision + REVISION_BUMP * BigInt(1 + unread) - restored.revision;
+}
+
 /** Returns the amount to add. Throws a {@link RestoreError} (`bad-target`) that names the command to run instead. */
 export function chooseRaise(restored: Position, reach: Reach, wish: RaiseWish): bigint {
   const { raiseBy, hasOtherMembers } = wish;
-  const { highest, unread } = reach;
-  const enough = highest.revision + REVISION_BUMP * BigInt(1 + unread) - restored.revision;
+  const { highest } = reach;
+  const enough = raiseAbove(restored, reach);
 
   const refuse = (message: string): RestoreError => {
     const where = hasOtherMembers

@@ -1,7 +1,6 @@
 import { command, sentences } from '../../base/message.ts';
 import { EtcdBinaryError, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { laterOf } from '../backend/revision-key.ts';
-import { describeEarlierEpoch } from '../follow/follower-names.ts';
 import { startOfFull } from '../format/object-keys.ts';
 import type { WriteTime } from '../format/write-time.ts';
 import type { Archive } from '../log/archive.ts';
@@ -20,6 +19,7 @@ import {
   withHoles,
 } from './ancestry.ts';
 import type { RestoreProgram } from './data-directory.ts';
+import { describeEarlierEpoch } from './earlier-epochs.ts';
 import { findGapAfter } from './gap-at-time.ts';
 import { ambiguous, certainEpochAt, refuseUnwatched } from './inexact-time.ts';
 import { timeOfLastWrite } from './last-write.ts';
@@ -132,7 +132,7 @@ async function planWithLog(
   const fulls = usableIn(ancestry);
   const [newest] = fulls;
   if (revision === null || newest === undefined) {
-    throw unreachable(archive, ancestry, target, revision, await restorableRanges(archive, ancestry, signal));
+    throw await unreachable(archive, ancestry, target, revision, signal);
   }
   if (target.kind !== 'revision' && revision === ancestry.head) assertEndIsRead(archive, ancestry);
   const time = await timeOfLastWrite(archive, ancestry, revision, signal);
@@ -336,13 +336,14 @@ function damagedAfter({ name: newest }: Full, { damaged }: Ancestry): readonly S
     .map(({ name, error }) => ({ full: name, why: error.message }));
 }
 
-function unreachable(
+async function unreachable(
   archive: Archive,
   ancestry: Ancestry,
   target: RestoreTarget,
   revision: bigint | null,
-  ranges: readonly RestorableRange[],
-): RestoreError {
+  signal: AbortSignal,
+): Promise<RestoreError> {
+  const ranges = await restorableRanges(archive, ancestry, signal);
   const asked = target.kind === 'time' ? timeText(target.atMs) : `revision ${revision}`;
   const { epoch } = ancestry.epoch.document;
   // A year has too many thinned backups for a hint.
@@ -355,7 +356,7 @@ function unreachable(
   const nearest = isInGap
     ? `${nearestText(pointText(before.to, before.toMs), ranges[ranges.indexOf(before) + 1])} `
     : '';
-  const earlier = describeEarlierEpoch(archive, ancestry.epoch);
+  const earlier = await describeEarlierEpoch(archive, ancestry, signal);
   const otherwise = earlier === null ? '' : ` ${earlier}`;
   return new RestoreError(
     'unreachable',
@@ -363,7 +364,7 @@ function unreachable(
     {
       hint:
         possible === ''
-          ? sentences`This epoch has no restorable revisions. Run \`${command('backup list')}\` to see the other epochs.`
+          ? sentences`This epoch has no restorable revisions. Run \`${command('backup list')}\` to see the other epochs.${otherwise}`
           : `${nearest}Restorable revisions: ${possible}. Specify a revision or time within these ranges.${otherwise}`,
     },
   );

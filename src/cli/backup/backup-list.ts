@@ -1,13 +1,14 @@
 import type { Command } from 'commander';
+import { describeChoice, describeFailure, describeLeads } from '../../backup/reading/backup-notes.ts';
+import type { FailedLocation, Located } from '../../backup/reading/locations.ts';
+import { type Backups, openBackups, reportSource, type Wish } from '../../backup/reading/open-backups.ts';
 import { type ArchiveSurvey, surveyArchive } from '../../backup/upkeep/survey.ts';
-import { describeError } from '../../base/errors.ts';
+import { CodedError, describeError } from '../../base/errors.ts';
 import { printable } from '../../base/printable-text.ts';
-import { findBackupPlaces } from '../../install/setup/configured-places.ts';
+import { findBackupSources } from '../../install/setup/backup-sources.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
-import { lookAtPlaces, type Sight } from '../../runtime/restore/backup-places.ts';
-import { describeLead, describeLeftOut } from '../../runtime/restore/place-notes.ts';
 import type { Paint } from '../common/colours.ts';
-import { printResult } from '../common/output.ts';
+import { printNote, printResult } from '../common/output.ts';
 import type { ArchiveFlags } from './archive-flags.ts';
 import { renderSurvey } from './backup-table.ts';
 
@@ -15,37 +16,78 @@ export interface ListFlags extends ArchiveFlags {
   readonly all?: true;
 }
 
-/** Runs `etcd-mesos backup list`. It fails if the first location does, but shows the other places before that. */
+interface Listing {
+  readonly surveys: readonly (Pick<Located, 'name'> & { readonly survey: ArchiveSurvey })[];
+  readonly failed: readonly FailedLocation[];
+}
+
+const NEWEST: Wish = { moments: [{ target: { kind: 'head' } }], prefersFirst: true };
+
+/** Runs `etcd-mesos backup list`. It fails only if no location can be listed. */
 export async function listBackups(flags: ListFlags, command: Command): Promise<void> {
   const { signal } = new AbortController();
-  const places = await findBackupPlaces(flags, command.getOptionValueSource('archive') === 'cli');
-  const older = flags.all === true ? 'all' : [];
+  const sources = await findBackupSources(flags, command.getOptionValueSource('archive') === 'cli');
+  const notes: string[] = [];
+  const onNote = (note: string): void => void notes.push(note);
 
-  const looking = lookAtPlaces(places, (archive) => surveyArchive(archive, signal, older), signal);
-  const sight = await looking.finally(endDespiteHungFiles);
+  try {
+    const backups = await openBackups(sources, NEWEST, { onNote, signal });
+    const listing = await surveyLocations(backups, flags, onNote, signal);
+    notes.push(...describeLeads(backups, 0));
 
-  const [first, second] = sight.open;
-  const lead = first !== undefined && second !== undefined ? describeLead(second, first, 0) : [];
-  const notes = [...lead, ...describeLeftOut(sight)];
+    const { chosen } = backups;
+    if (sources.locations.length > 1 || chosen.spool !== null) printNote(describeChoice(backups));
 
-  const hasResult = sight.open.length > 0 || notes.length > 0;
-  if (hasResult) printResult(flags, toJson(sight, notes), (paint) => render(sight, notes, paint));
+    const json = {
+      ...toJson(listing),
+      source: reportSource(chosen),
+      notes: notes.length > 0 ? notes : undefined,
+    };
+    printResult(flags, json, (paint) => render(listing, notes, paint));
+  } catch (error) {
+    for (const note of notes) printNote(note);
+    throw error;
+  } finally {
+    endDespiteHungFiles();
+  }
+}
 
-  const failure = sight.failed.find(({ name }) => name === 'first');
-  if (failure !== undefined) throw failure.error;
+/** The chosen location is shown as the other commands read it, with the spool. */
+async function surveyLocations(
+  { chosen, all, failed }: Backups,
+  flags: ListFlags,
+  onNote: (note: string) => void,
+  signal: AbortSignal,
+): Promise<Listing> {
+  const surveys: Listing['surveys'][number][] = [];
+  const unlisted: FailedLocation[] = [];
+
+  for (const { name, place, archive } of all.filter(({ spool }) => spool === null)) {
+    try {
+      const shown = name === chosen.name ? chosen.archive : archive;
+      surveys.push({ name, survey: await surveyArchive(shown, signal, flags.all === true ? 'all' : []) });
+    } catch (error) {
+      if (!(error instanceof CodedError)) throw error;
+      unlisted.push({ name, place, error });
+    }
+  }
+  if (surveys.length === 0) throw unlisted[0]?.error;
+
+  for (const location of unlisted) onNote(describeFailure(location));
+  return { surveys, failed: [...failed, ...unlisted] };
 }
 
 /** The first location's fields stay at the top, where scripts expect them. */
-function toJson({ open, failed }: Sight<ArchiveSurvey>, notes: readonly string[]): object {
-  const locations: Partial<Record<'first' | 'second', object>> = {};
-  for (const { name, found } of open) locations[name] = found;
+function toJson({ surveys, failed }: Listing): object {
+  const locations: Partial<Record<Located['name'], object>> = {};
+  for (const { name, survey } of surveys) locations[name] = survey;
   for (const { name, place, error } of failed) locations[name] = { place, problem: describeError(error) };
 
-  return { ...locations.first, copy: locations.second, notes: notes.length > 0 ? notes : undefined };
+  return { ...locations.first, copy: locations.second };
 }
 
-function render({ open }: Sight<ArchiveSurvey>, notes: readonly string[], paint: Paint): string {
-  const sections = open.map(({ name, found }) => renderSurvey(found, paint, name));
+function render({ surveys }: Listing, notes: readonly string[], paint: Paint): string {
+  const sections = surveys.map(({ name, survey }) => renderSurvey(survey, paint, name));
   const warnings = notes.map((note) => `${paint(`warning: ${printable(note)}`, 'yellow')}\n`);
 
   return [...sections, ...warnings].join('\n');

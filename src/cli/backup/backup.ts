@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import type { Backups, Wish } from '../../backup/reading/open-backups.ts';
 import { findFull } from '../../backup/restore/single-backup.ts';
 import type { StartCheck } from '../../backup/upkeep/start-check.ts';
 import type { Problem } from '../../backup/upkeep/survey.ts';
@@ -38,8 +39,12 @@ export function register(command: Command): void {
     .description('Show the details of a full backup')
     .argument('<name>', 'Name of the full backup, as shown by `backup list`')
     .action(async (name: string, flags: ArchiveFlags) => {
-      const [archive, { renderFull }] = await open(flags);
-      const { listedBytes: _, ...full } = await findFull(archive, name, never);
+      const { renderFull } = await import('./backup-table.ts');
+      const { listedBytes: _, ...full } = await read(
+        flags,
+        [{ target: { kind: 'full', name } }],
+        ({ chosen }) => findFull(chosen.archive, name, never),
+      );
       printResult(flags, full, (paint) => renderFull(full, paint));
     });
   addArchiveOptions(command.command('verify'))
@@ -50,7 +55,7 @@ export function register(command: Command): void {
     .option('--etcd <program>', 'etcd binary to use with --start; default: search PATH')
     .option('--etcdutl <program>', 'etcdutl or etcdctl binary to use with --start; default: search PATH')
     .addHelpText('after', '\nExit code: 1 if problems are found, otherwise 0.')
-    .action(verify);
+    .action((flags: VerifyFlags) => read(flags, [], (backups) => verify(backups, flags)));
 
   command.commandsGroup('Maintain the archive:');
   registerPins(command);
@@ -66,8 +71,11 @@ interface VerifyFlags extends ArchiveFlags {
   readonly etcdutl?: string;
 }
 
-async function verify(flags: VerifyFlags): Promise<void> {
-  const [archive, { verifyWithin, renderFinding, renderVerdict }, paint] = await open(flags);
+/** Checks the first location. The second stands in if that cannot be opened, which is a problem of its own. */
+async function verify({ chosen: { archive, name }, failed }: Backups, flags: VerifyFlags): Promise<void> {
+  const { verifyWithin } = await import('../../runtime/archive/archive-place.ts');
+  const { renderFinding, renderVerdict } = await import('./backup-table.ts');
+  const paint = paintFor(process.stdout, process.env);
   const [{ findEtcdPrograms }, { startNewestWithin }, { interruptible }] = await Promise.all([
     import('../../runtime/restore/restore-programs.ts'),
     import('../../runtime/restore/run-start-check.ts'),
@@ -92,6 +100,9 @@ async function verify(flags: VerifyFlags): Promise<void> {
     const value = { place: archive.store.place, archiveId: archive.id, ...found, start, incomplete };
     printResult(flags, value, () => renderVerdict(found, start, incomplete === null, paint));
   };
+  for (const { place, error } of name === 'second' ? failed : [])
+    onFinding({ kind: 'problem', problem: { object: place, problem: describeError(error) } });
+
   try {
     const start = await interruptible(async (signal) => {
       const shared = { within, onProgress: progress.step, signal };
@@ -108,11 +119,11 @@ async function verify(flags: VerifyFlags): Promise<void> {
 
 const never = new AbortController().signal;
 
-async function open(flags: ArchiveFlags) {
-  const [{ openArchiveToRead, ...reading }, tables] = await Promise.all([
-    import('../../runtime/archive/archive-place.ts'),
-    import('./backup-table.ts'),
-  ]);
-  const archive = await openArchiveToRead(flags, never);
-  return [archive, { ...reading, ...tables }, paintFor(process.stdout, process.env)] as const;
+async function read<T>(
+  flags: ArchiveFlags,
+  moments: Wish['moments'],
+  use: (backups: Backups) => Promise<T>,
+): Promise<T> {
+  const { readBackups } = await import('./read-backups.ts');
+  return await readBackups(flags, { moments }, never, use);
 }

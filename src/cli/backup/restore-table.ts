@@ -3,14 +3,14 @@ import { disagreementText } from '../../backup/restore/restore-proofs.ts';
 import { distanceText, writtenText } from '../../backup/restore/restore-timing.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
-import type { PlacesOutcome } from '../../runtime/restore/restore-from-places.ts';
+import type { BackupsOutcome } from '../../runtime/restore/restore-backups.ts';
 import type { RestoreOutcome } from '../../runtime/restore/run-restore.ts';
 import type { Paint } from '../common/colours.ts';
 
 type Line = readonly [label: string, text: string];
 
 /** The output of `etcd-mesos restore`. @param target the value of `--to` */
-export function renderRestore(restored: PlacesOutcome, target: string, paint: Paint): string {
+export function renderRestore(restored: BackupsOutcome, target: string, paint: Paint): string {
   const outcome = printableAll(restored);
   const { full, passedOver, revision, unknownLeases, program } = outcome;
   const time = writtenText(outcome);
@@ -55,7 +55,7 @@ export function renderRestore(restored: PlacesOutcome, target: string, paint: Pa
   ]);
 }
 
-function raiseLines(outcome: PlacesOutcome): readonly Line[] {
+function raiseLines(outcome: BackupsOutcome): readonly Line[] {
   const { revision, headRevision, highestKnownRevision, unreadPlaces } = outcome;
   if (headRevision === revision) return [['not raised', 'this is an exact copy']];
 
@@ -69,7 +69,7 @@ function raiseLines(outcome: PlacesOutcome): readonly Line[] {
   ];
 }
 
-function followerLines({ takeOverEpoch }: PlacesOutcome): readonly Line[] {
+function followerLines({ takeOverEpoch }: BackupsOutcome): readonly Line[] {
   if (takeOverEpoch === undefined) return [];
   return [
     ['follower', 'one that has followed this archive goes on by itself'],

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { parseTarget } from '../../backup/restore/restore-target.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
-import type { PlacesOutcome, PlacesRequest } from '../../runtime/restore/restore-from-places.ts';
+import type { BackupsOutcome, BackupsRequest } from '../../runtime/restore/restore-backups.ts';
 import type { DataDirectoryOutput, RestoreRequest } from '../../runtime/restore/run-restore.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 import { parseNonEmpty, parsePath } from '../common/option-values.ts';
@@ -11,7 +11,7 @@ import { SHARED_HEADINGS } from '../help/headings.ts';
 import { type ApprovalFlags, addApprovalOptions } from '../recovery/approval.ts';
 import { type ArchiveFlags, addArchiveOptions, MOMENT, parseEpoch, parseMoment } from './archive-flags.ts';
 import { progressOn } from './progress.ts';
-import { commandWithRaise } from './restore-command.ts';
+import { commandForFile, commandWithRaise } from './restore-command.ts';
 
 interface Flags extends ArchiveFlags, ApprovalFlags {
   readonly intoCluster?: true;
@@ -112,7 +112,8 @@ export function register(command: Command): void {
       'after',
       `
 With --config and without --archive, both backup locations are read. The first
-is used, unless only the second has the target, or has more up to it.
+is used, unless only the second has the target, or has more up to it. This
+host's spool adds the writes that neither has.
 
 The revision is raised above all that clients can have seen, and earlier ones
 are compacted, so clients read their keys again. Several members need the same
@@ -153,7 +154,7 @@ async function run(command: Command, flags: Flags): Promise<void> {
   // A program reads the JSON, but these are for the person who runs it.
   if (flags.json === true) for (const note of notes) printNote(note);
 
-  const outcome: PlacesOutcome = { ...restored, notes: [...notes, ...restored.notes] };
+  const outcome: BackupsOutcome = { ...restored, notes: [...notes, ...restored.notes] };
   const { renderRestore } = await import('./restore-table.ts');
   printResult(flags, outcome, (paint) => renderRestore(outcome, flags.to, paint));
 }
@@ -186,28 +187,24 @@ async function restore(
   flags: Flags,
   output: RestoreRequest['output'],
   onNote: (note: string) => void,
-): Promise<PlacesOutcome> {
-  const [
-    { findBackupPlaces, findUnnamedLocations },
-    { membersIn },
-    { restoreFromPlaces },
-    { interruptible },
-  ] = await Promise.all([
-    import('../../install/setup/configured-places.ts'),
+): Promise<BackupsOutcome> {
+  const [{ findBackupSources }, { membersIn }, { restoreBackups }, { interruptible }] = await Promise.all([
+    import('../../install/setup/backup-sources.ts'),
     import('../../backup/recovery/data-directory.ts'),
-    import('../../runtime/restore/restore-from-places.ts'),
+    import('../../runtime/restore/restore-backups.ts'),
     import('../../runtime/restore/interruptible.ts'),
   ]);
 
   const { epoch, raiseBy, method, etcd, etcdutl, owner } = flags;
   const target = parseTarget(flags.to);
-  const places = await findBackupPlaces(flags, command.getOptionValueSource('archive') === 'cli');
-  const request: PlacesRequest = {
-    ...{ target, places, epoch, output, raiseBy, method, owner },
+  const sources = await findBackupSources(flags, command.getOptionValueSource('archive') === 'cli');
+  const request: BackupsRequest = {
+    ...{ target, sources, epoch, output, raiseBy, method, owner },
     isDefaultTarget: command.getOptionValueSource('to') === 'default',
-    unnamedLocations: await findUnnamedLocations(flags, places),
     hasOtherMembers: output.kind === 'data-directory' && membersIn(output.initialCluster).length > 1,
     commandFor: (position, amount) => commandWithRaise(command, target, position, amount),
+    commandForRevision: (position, amount) => commandWithRaise(command, { kind: 'head' }, position, amount),
+    commandForFile: (position) => commandForFile(command, target, position),
     acceptsMismatch: flags.acceptMismatch,
     proofsMax: flags.allHashes === true ? undefined : HASHES_MAX,
     programs: { etcd, etcdutl },
@@ -218,7 +215,7 @@ async function restore(
   const progress = progressOn(process.stderr, { isWanted: flags.json !== true });
   const control = { onProgress: progress.step, onNote, onCandidate: printNote };
   try {
-    return await interruptible((signal) => restoreFromPlaces(request, { ...control, signal }));
+    return await interruptible((signal) => restoreBackups(request, { ...control, signal }));
   } finally {
     progress.end();
     endDespiteHungFiles();

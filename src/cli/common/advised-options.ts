@@ -11,7 +11,9 @@ import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
 /** What this run of the program has been told, or has found out. */
 export interface Circumstances {
   /** The archive options of the running command. */
-  readonly location?: Partial<ArchiveLocation>;
+  readonly location?: Partial<ArchiveLocation> & { readonly config?: string };
+  /** Where the running command has each of its options from. */
+  readonly sourceOf?: (option: string) => string | undefined;
   /** Absent if a command finds the scheduler without an option. */
   readonly scheduler?: string | undefined;
   readonly tokenFile?: string | undefined;
@@ -70,7 +72,19 @@ function optionsFor(command: string, circumstances: Circumstances): Options {
   return { scheduler, 'token-file': placeholder ?? (isPipe || role === 'none' ? undefined : tokenFile) };
 }
 
-function archiveOptions({ location = {}, directory, view }: Circumstances): Options {
+/** Returns `null` unless the directory has named the archive. With `--archive`, a command would read no second location. */
+export function configuredArchiveOptions({ location = {}, sourceOf }: Circumstances): Options | null {
+  if (sourceOf?.('archive') !== 'config') return null;
+
+  const typed = Object.entries(location).filter(([name]) => sourceOf(name) === 'cli');
+  return { config: location.config, ...placeFlagsOf(Object.fromEntries(typed)) };
+}
+
+function archiveOptions(circumstances: Circumstances): Options {
+  const configured = configuredArchiveOptions(circumstances);
+  if (configured !== null) return configured;
+
+  const { location = {}, directory, view } = circumstances;
   if (directory !== undefined && location.archive === undefined) return { config: directory };
   return { archive: location.archive ?? view?.archive?.place ?? 'ARCHIVE', ...placeFlagsOf(location) };
 }

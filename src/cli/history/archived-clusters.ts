@@ -1,6 +1,6 @@
+import { lookAtLocation, SILENCE_MS } from '../../backup/reading/locations.ts';
+import { findBackupSources } from '../../install/setup/backup-sources.ts';
 import { archiveDefaults } from '../../install/setup/command-defaults.ts';
-import { findBackupPlaces } from '../../install/setup/configured-places.ts';
-import { lookAtPlaces } from '../../runtime/restore/backup-places.ts';
 import { isDirectory } from '../../runtime/scheduler/config-file.ts';
 import { readClusterIds } from '../../undo/same-cluster.ts';
 import type { HistoryFlags } from './history-flags.ts';
@@ -15,8 +15,12 @@ export async function findClusterIds(
   const location: HistoryFlags = { ...(hasDirectory && (await archiveDefaults(config, flags))), ...flags };
   if (location.archive === undefined) return [];
 
-  // The operator has named the snapshot, so a silent location is not waited for.
-  const places = { ...(await findBackupPlaces(location, false)), isNamed: false };
-  const { open } = await lookAtPlaces(places, (archive) => readClusterIds(archive, signal), signal);
-  return open.flatMap(({ found }) => found);
+  const { locations, clock } = await findBackupSources(location, false);
+  const ids: string[] = [];
+  for (const source of locations) {
+    // The operator has named the snapshot, so a silent location is not waited for.
+    const look = await lookAtLocation({ ...source, silenceMs: SILENCE_MS }, clock, signal);
+    if ('archive' in look) ids.push(...(await readClusterIds(look.archive, signal)));
+  }
+  return ids;
 }

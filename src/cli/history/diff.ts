@@ -4,7 +4,15 @@ import { findScope, type GivenScope, mayDiffer } from '../../undo/history/histor
 import type { PastKeys } from '../../undo/history/keys-at.ts';
 import type { HistoryFlags } from './history-flags.ts';
 import { pointText } from './history-text.ts';
-import { bytesField, jsonArray, printAll, reading, remarkOnEnd, remarkOnEpochs } from './stream-output.ts';
+import {
+  bytesField,
+  jsonArray,
+  momentsOf,
+  printAll,
+  reading,
+  remarkOnEnd,
+  remarkOnEpochs,
+} from './stream-output.ts';
 
 interface Difference {
   readonly change: Change;
@@ -19,7 +27,7 @@ export async function printDiff(
   moments: readonly [string, string],
   flags: HistoryFlags,
 ): Promise<void> {
-  await reading(flags, async (history) => {
+  await reading(flags, { moments: momentsOf(moments, flags) }, async (history) => {
     for (const moment of moments) await remarkOnEpochs(history, [moment], flags);
 
     const from = await history.plan(moments[0], flags.epoch);

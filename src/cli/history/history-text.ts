@@ -9,7 +9,7 @@ import type { HistoryItem } from '../../undo/history/changes.ts';
 import type { ScopeArguments } from '../../undo/history/history.ts';
 import type { SnapshotPoint } from '../../undo/history/snapshot.ts';
 import { objectArgument } from '../../undo/kubernetes/names.ts';
-import { knownCircumstances, missingOptions } from '../common/advised-options.ts';
+import { configuredArchiveOptions, knownCircumstances, missingOptions } from '../common/advised-options.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 import type { HistoryFlags } from './history-flags.ts';
 
@@ -30,7 +30,12 @@ export function undoCommand(flags: HistoryFlags, scope: ScopeArguments, options:
   const connection =
     options['endpoints'] === undefined ? missingOptions('backup undo', knownCircumstances()) : '';
   const program = dcosMode()?.programFor('backup undo') ?? 'etcd-mesos';
-  return `${program} backup undo ${argumentsText(scope, { ...options, ...sourceOptions(flags) }, connection)}`;
+  const all = {
+    ...options,
+    ...sourceOptions(flags),
+    ...(connection.startsWith(' --config ') && { config: undefined }),
+  };
+  return `${program} backup undo ${argumentsText(scope, all, connection)}`;
 }
 
 function sourceOptions(flags: HistoryFlags): Options {
@@ -38,6 +43,9 @@ function sourceOptions(flags: HistoryFlags): Options {
   // A URL may have a password or a signature.
   if (snapshot !== undefined)
     return { snapshot: shownLocation(snapshot) === snapshot ? snapshot : 'SNAPSHOT_URL' };
+
+  const configured = configuredArchiveOptions(knownCircumstances());
+  if (configured !== null) return configured;
 
   const archive = flags.archive === process.env['ETCD_MESOS_ARCHIVE'] ? undefined : flags.archive;
   return { archive, ...placeFlagsOf(flags) };

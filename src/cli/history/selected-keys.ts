@@ -5,7 +5,7 @@ import { type ObjectKey, objectKeyOf } from '../../undo/kubernetes/keys.ts';
 import { matchNames, nameText } from '../../undo/kubernetes/names.ts';
 import type { GetFlags } from './history-flags.ts';
 import { pointText } from './history-text.ts';
-import { reading, readingSnapshot, remark, remarkOnEnd, remarkOnEpochs } from './stream-output.ts';
+import { momentsOf, reading, readingSnapshot, remark, remarkOnEnd, remarkOnEpochs } from './stream-output.ts';
 
 /** What `backup get` has read, from an archive or a snapshot file. */
 export interface SelectedKeys extends FoundScope {
@@ -31,7 +31,7 @@ export async function withSelectedKeys(
     });
   }
 
-  await reading(flags, async (history) => {
+  await reading(flags, { moments: momentsOf([moment], flags) }, async (history) => {
     await remarkOnEpochs(history, [moment], flags);
     const plan = await history.plan(moment, flags.epoch);
     const found = await findScope(given, history, { ...plan, needsPrefixes: false });

@@ -1,4 +1,6 @@
 import { isUtf8 } from 'node:buffer';
+import type { Backups, Wish } from '../../backup/reading/open-backups.ts';
+import type { Moment } from '../../backup/reading/ranking.ts';
 import { timeOfRevision } from '../../backup/restore/ancestry.ts';
 import type { RestorePlan } from '../../backup/restore/restore-plan.ts';
 import { parseTarget } from '../../backup/restore/restore-target.ts';
@@ -7,15 +9,16 @@ import { NO_HASH_NOTE } from '../../backup/restore/snapshot-check.ts';
 import { printableJson } from '../../base/printable-text.ts';
 import { withHistory } from '../../runtime/history/history.ts';
 import { type SnapshotRequest, withSnapshot } from '../../runtime/history/snapshot.ts';
+import { interruptible } from '../../runtime/restore/interruptible.ts';
 import type { History } from '../../undo/history/history.ts';
 import type { PastKeys } from '../../undo/history/keys-at.ts';
 import type { Snapshot } from '../../undo/history/snapshot.ts';
 import { progressOn } from '../backup/progress.ts';
+import { readBackups } from '../backup/read-backups.ts';
 import { printNote } from '../common/output.ts';
 import { paragraph, textOf } from '../common/text-layout.ts';
 import type { HistoryFlags } from './history-flags.ts';
 import { pointText } from './history-text.ts';
-import { besideSecondLocation } from './second-location.ts';
 
 const CHUNK_BYTES = 64 * 1024;
 
@@ -78,18 +81,35 @@ export async function remarkOnEpochs(
   for (const sentence of await describeAmbiguities(archive, targets, epoch, signal)) printNote(sentence);
 }
 
-/** Opens the archive. On a terminal, shows progress while a full backup is read. */
-export async function reading<T>(flags: HistoryFlags, use: (history: History) => Promise<T>): Promise<T> {
+export function momentsOf(
+  texts: readonly (string | undefined)[],
+  { epoch }: Pick<HistoryFlags, 'epoch'>,
+): Moment[] {
+  return texts.filter((text) => text !== undefined).map((text) => ({ target: parseTarget(text), epoch }));
+}
+
+/** Opens the backups. On a terminal, shows progress while a full backup is read. */
+export async function reading<T>(
+  flags: HistoryFlags,
+  wish: Wish,
+  use: (history: History, backups: Backups) => Promise<T>,
+): Promise<T> {
   const progress = progressOn(process.stderr, { isWanted: process.stderr.isTTY === true });
-  const read = async (history: History): Promise<T> => {
+  const read = async (history: History, backups: Backups): Promise<T> => {
     const keysAt = async (...args: Parameters<History['keysAt']>): Promise<PastKeys> => {
       const keys = await history.keysAt(...args).finally(progress.end);
       for (const { full, why } of keys.skipped) remark(`The full backup ${full} was not used: ${why}`);
       return keys;
     };
-    return await use({ ...history, keysAt });
+    return await use({ ...history, keysAt }, backups);
   };
-  return await besideSecondLocation(flags, () => withHistory(flags, progress.step, read));
+
+  return await interruptible((signal) => {
+    const control = { workDir: flags.workDir, onProgress: progress.step, onNote: printNote, signal };
+    return readBackups(flags, wish, signal, (backups) =>
+      withHistory(backups, control, (history) => read(history, backups)),
+    );
+  });
 }
 
 /** Like {@link reading}, for a snapshot file. */

@@ -1,3 +1,4 @@
+import { reportSource, type SourceReport } from '../../backup/reading/open-backups.ts';
 import { parseTarget } from '../../backup/restore/restore-target.ts';
 import { describeError } from '../../base/errors.ts';
 import { command, sentences } from '../../base/message.ts';
@@ -23,10 +24,13 @@ import type { UndoFlags } from './history-flags.ts';
 import { leftOutLines, leftOutOf } from './left-out.ts';
 import { otherValuesJson } from './other-values.ts';
 import { RELAPSE, stopPreviewLines, stoppedLines } from './stop-text.ts';
-import { reading, readingSnapshot, remark, remarkOnEpochs } from './stream-output.ts';
+import { momentsOf, reading, readingSnapshot, remark, remarkOnEpochs } from './stream-output.ts';
 import { inverseOf, momentOf, repetitionOf } from './undo-commands.ts';
 import { countsJson, listJson, previewLines, resultLines } from './undo-text.ts';
 import { PROTECT_FIRST, retainCommands } from './volume-patches.ts';
+
+/** A snapshot file has no `source`. */
+type Report = UndoReport & { readonly source?: SourceReport };
 
 /** Runs `etcd-mesos backup undo`. */
 export async function undoKeys(scope: GivenScope, flags: UndoFlags): Promise<void> {
@@ -62,7 +66,7 @@ async function openTarget(scope: GivenScope, flags: UndoFlags): Promise<UndoTarg
   return await openScheduledTarget(await connect(flags), repetition, flags.etcdPasswordFile);
 }
 
-async function undoInto(target: UndoTarget, scope: GivenScope, flags: UndoFlags): Promise<UndoReport | null> {
+async function undoInto(target: UndoTarget, scope: GivenScope, flags: UndoFlags): Promise<Report | null> {
   const { client, view, notify } = target;
   const request = requestOf(scope, flags);
   if (notify === null) remark('Without a scheduler, no audit log records this undo.');
@@ -99,11 +103,15 @@ async function undoInto(target: UndoTarget, scope: GivenScope, flags: UndoFlags)
       }),
     ).finally(endDespiteHungFiles);
   }
-  return await reading(flags, async (history) => {
+
+  // The newest epoch must have what the undo overwrites.
+  const moments = [...momentsOf([flags.to, flags.until], flags), ...momentsOf(['head'], {})];
+  return await reading(flags, { moments, followsWriter: true }, async (history, { chosen }) => {
     await remarkOnEpochs(history, [flags.to, flags.until], flags);
-    return await withPorts(history.signal, (ports) =>
+    const undone = await withPorts(history.signal, (ports) =>
       runUndo(request, { ...ports, history, target: target.oversight }),
     );
+    return undone && { ...undone, source: reportSource(chosen) };
   });
 }
 
@@ -153,7 +161,7 @@ function dialogue(
   };
 }
 
-function report(undo: UndoReport, flags: UndoFlags): void {
+function report(undo: Report, flags: UndoFlags): void {
   const { plan, point, done, stop, whyOnlyMissing } = undo;
 
   const inverse = inverseOf(undo, flags);
@@ -173,6 +181,7 @@ function report(undo: UndoReport, flags: UndoFlags): void {
     const oldGeneration = plan.remarks.get('oldGeneration')?.keys.map(String) ?? [];
     const list = listJson(undo);
     const json = {
+      source: undo.source,
       to,
       stop,
       whyOnlyMissing: whyOnlyMissing ?? undefined,

@@ -6,6 +6,7 @@ import { type RestorePreview, restorePreviewSchema } from '../../protocol/api/re
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { paintFor } from '../common/colours.ts';
 import { confirm } from '../common/confirm.ts';
+import { printNote } from '../common/output.ts';
 import { connect } from '../common/scheduler-flags.ts';
 import { labelledLines, paragraph, textOf } from '../common/text-layout.ts';
 import { type ApprovalFlags, approve, assertHostsOff, previewStream, printConsequences } from './approval.ts';
@@ -37,6 +38,8 @@ export async function restoreIntoCluster(
       hint: sentences`To create a cluster from its archive, start with ${option('--bootstrap', 'restore')}.`,
     });
   }
+  if (preview.source !== undefined) printNote(preview.source);
+
   const replaces = view.epoch.number;
   const stream = previewStream(flags);
   stream.write(textOf(labelledLines(previewLines(view, replaces, preview), paintFor(stream, process.env))));

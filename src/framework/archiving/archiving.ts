@@ -30,7 +30,7 @@ import type { AfterPass } from '../after-pass.ts';
 import { ClosingWork } from './closing.ts';
 import { cancelledRestores } from './final-full.ts';
 import { type ArchivePass, deriveFacts } from './passes.ts';
-import { placeWith } from './restore-place.ts';
+import { openRestoreSource } from './restore-source.ts';
 import { createSchedulerHost, type SchedulerHost } from './scheduler-host.ts';
 
 /* The scheduler's one door to its backups: their `Upkeep`, and what a recovery reads through `places.ts`. */
@@ -169,8 +169,9 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
   async openSource({ recovery }: ClusterRecord, signal: AbortSignal): Promise<Archive> {
     const point = recovery?.point;
     if (point != null) {
-      const nowMs = this.#upkeep.shared.clock.wallMs();
-      return await placeWith(this, targetOf(point), { epoch: point.epoch, nowMs, signal });
+      const moment = { target: targetOf(point), epoch: point.epoch };
+      const { chosen } = await openRestoreSource(this, moment, this.#upkeep.shared.clock, signal);
+      return chosen.archive;
     }
     if (this.#looks.length === 0) await this.survey(signal, true);
     const name = recovery?.read?.place ?? 'archive';

@@ -1,3 +1,4 @@
+import { describeChoice } from '../../backup/reading/backup-notes.ts';
 import { whyUnreadable } from '../../backup/recovery/readable-point.ts';
 import { planRestore } from '../../backup/restore/restore-plan.ts';
 import { parseTarget, targetOf, withAbsoluteTime } from '../../backup/restore/restore-target.ts';
@@ -11,7 +12,7 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Observation } from '../../reconcile/observation.ts';
 import type { Survey } from '../../reconcile/places/sight.ts';
 import type { Archiving } from '../archiving/archiving.ts';
-import { placeWith, type RestorePlaces } from '../archiving/restore-place.ts';
+import { openRestoreSource, type RestorePlaces } from '../archiving/restore-source.ts';
 import { type PreviewPlaces, previewForKubernetes } from './kubernetes-preview.ts';
 
 const RESOLVE_MS = 25_000;
@@ -49,7 +50,8 @@ export function surveyFor(
     const writeProblem = await flushed.then(() => null, describeError);
     if (point !== null) {
       const nowMs = clock.wallMs();
-      const archive = await placeWith(archiving, targetOf(point), { epoch: point.epoch, nowMs, signal });
+      const moment = { target: targetOf(point), epoch: point.epoch };
+      const { archive } = (await openRestoreSource(archiving, moment, clock, signal)).chosen;
       const knownRevision = BigInt(point.epoch === epoch.number ? (outage?.knownRevision ?? 0) : 0);
       pointProblem ??= await whyUnreadable(archive, point, { etcdVersions, knownRevision, nowMs, signal });
       point = null;
@@ -74,16 +76,18 @@ export async function resolveRestore(
   const to = withAbsoluteTime(given, clock.wallMs());
   const target = parseTarget(to);
   const found = await withDeadline(clock, RESOLVE_MS, new AbortController().signal, async (signal) => {
-    const options = { epoch, nowMs: clock.wallMs(), signal };
-    const archive = await placeWith(archiving, target, options);
-    return { archive, plan: await planRestore(archive, target, options) };
+    const backups = await openRestoreSource(archiving, { target, epoch }, clock, signal);
+    const { archive, name } = backups.chosen;
+
+    const plan = await planRestore(archive, target, { epoch, nowMs: clock.wallMs(), signal });
+    return { archive, plan, source: name === 'second' ? describeChoice(backups) : undefined };
   });
 
-  const { plan } = found;
+  const { plan, source } = found;
   // Do not replace a target time with a revision, because the time also decides which users and roles are restored.
   const chosen = plan.only ? { target: String(plan.revision), full: plan.only.name } : { target: to };
   const point = { epoch: plan.ancestry.epoch.document.epoch, ...chosen };
-  const resolved = { point, revision: String(plan.revision), ...timingOf(plan) };
+  const resolved = { point, revision: String(plan.revision), ...timingOf(plan), ...(source && { source }) };
   if (!isPreview) return resolved;
 
   const leftMs = Math.max(1, Math.round(RESOLVE_MS - (clock.monotonicMs() - startMs)));

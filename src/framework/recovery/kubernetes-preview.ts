@@ -13,7 +13,7 @@ import {
   encryptionKeysAt,
   findRetiredKeys,
 } from '../../undo/kubernetes/encryption-keys.ts';
-import type { RestorePlaces } from '../archiving/restore-place.ts';
+import type { RestorePlaces } from '../archiving/restore-source.ts';
 
 /** A larger backup cannot be read twice in the time that a preview has, so trying would only delay the restore. */
 const FULL_BYTES_MAX = 2 ** 30;

@@ -31,6 +31,8 @@ const endPinSchema = z.object({
   name: z.string(),
   epoch: z.number().int(),
   atMs: wallMs,
+  /** The revision of the pinned backup, if that can be read. */
+  revision: z.string().optional(),
   /** The second backup location, if the pin there keeps writes that the first lacks. */
   place: z.string().optional(),
 });

@@ -165,6 +165,8 @@ export const restorePreviewSchema = z.object({
   earliestMs: z.number().optional(),
   /** Whether the epoch has no later revision in the archive. Absent up to release 0.9. */
   isArchiveEnd: z.boolean().optional(),
+  /** Says why the second backup location is read, if it is. */
+  source: z.string().optional(),
   /** Absent for other data, and up to release 0.7. */
   kubernetes: kubernetesPreviewSchema.optional(),
 });

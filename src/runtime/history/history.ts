@@ -1,40 +1,43 @@
+import { type Backups, type ReadControl, readFromEither } from '../../backup/reading/open-backups.ts';
 import type { RestoreProgress } from '../../backup/restore/restore-options.ts';
 import { planRestore } from '../../backup/restore/restore-plan.ts';
 import { parseTarget } from '../../backup/restore/restore-target.ts';
 import type { Reading } from '../../undo/history/changes.ts';
 import type { History } from '../../undo/history/history.ts';
 import { keysAt } from '../../undo/history/keys-at.ts';
-import { type ArchiveLocation, openArchiveToRead } from '../archive/archive-place.ts';
-import { createSystemClock } from '../machine/clock.ts';
 import { limitDeadBuffers } from '../machine/dead-buffers.ts';
-import { interruptible } from '../restore/interruptible.ts';
 import { withPrivateFiles } from './private-files.ts';
 
-export async function openReading(place: ArchiveLocation, signal: AbortSignal): Promise<Reading> {
-  return { archive: await openArchiveToRead(place, signal), onBatch: limitDeadBuffers(), signal };
+export interface HistoryControl extends ReadControl {
+  readonly workDir: string | undefined;
+  readonly onProgress: (progress: RestoreProgress) => void;
+}
+
+export function readingOf({ chosen }: Backups, signal: AbortSignal): Reading {
+  return { archive: chosen.archive, onBatch: limitDeadBuffers(), signal };
 }
 
 export async function withHistory<T>(
-  place: ArchiveLocation & { readonly workDir?: string },
-  onProgress: (progress: RestoreProgress) => void,
+  backups: Backups,
+  control: HistoryControl,
   use: (history: History) => Promise<T>,
 ): Promise<T> {
-  return await interruptible(async (signal) => {
-    const reading = await openReading(place, signal);
-    const plan: History['plan'] = async (moment, epoch) =>
-      await planRestore(reading.archive, parseTarget(moment), {
-        epoch,
-        nowMs: createSystemClock().wallMs(),
-        signal,
-      });
+  const { workDir, onProgress, signal } = control;
+  const reading = readingOf(backups, signal);
 
-    return await withPrivateFiles(place.workDir, (work) =>
-      use({
-        ...reading,
-        work,
-        plan,
-        keysAt: (point, selection) => keysAt(selection, { ...reading, plan: point, work, onProgress }),
-      }),
-    );
-  });
+  return await withPrivateFiles(workDir, (work) =>
+    use({
+      ...reading,
+      work,
+      plan: (moment, epoch) =>
+        planRestore(reading.archive, parseTarget(moment), { epoch, nowMs: backups.clock.wallMs(), signal }),
+      keysAt: (point, selection) =>
+        readFromEither(
+          backups,
+          { plan: point, target: parseTarget(point.only?.name ?? String(point.revision)) },
+          ({ archive }, plan) => keysAt(selection, { ...reading, archive, plan, work, onProgress }),
+          control,
+        ),
+    }),
+  );
 }

@@ -228,3 +228,13 @@ test('a member that was replaced between two probes does not make the others loo
   await cluster.probe(signal);
   expect(cluster.view().map(({ state }) => state)).toEqual(['diverged', 'serving']);
 });
+
+test.each<[string, Write[], boolean, string]>([
+  ['has the last restored write', [A, B, C], true, 'same'],
+  ['has changed that key', [A, B, OTHER_B], true, 'unchecked'],
+  ['is not known to be raised', [A, B, C], false, 'unchecked'],
+])('a last revision without archived writes that %s', async (_, present, isRaised, kind) => {
+  const end: HistoryEnd = { ...createEnd([A, B]), revision: 4n, ...(isRaised && { raisedTo: 4n }) };
+
+  expect(await checkHistory(connect(createEtcd(present)), end, signal)).toMatchObject({ kind });
+});

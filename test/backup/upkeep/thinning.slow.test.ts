@@ -26,7 +26,7 @@ import { storeRule } from '../../../src/backup/upkeep/stored-rule.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
 import { DAY_MS, YEAR_MS } from '../../../src/base/duration.ts';
-import { placeWith } from '../../../src/framework/archiving/restore-place.ts';
+import { openRestoreSource } from '../../../src/framework/archiving/restore-source.ts';
 import { windowPanel } from '../../../src/framework/page/window-picture.ts';
 import { NO_THINNING } from '../../../src/protocol/options/thinning.ts';
 import { provenPage, windowOf } from '../../framework/page/sample-page.ts';
@@ -446,12 +446,13 @@ describe('the scheduled tests', () => {
 });
 
 describe('a restore of the cluster', () => {
-  function placeFor(to: string, archive: Archive, open: () => Promise<Archive>): Promise<Archive> {
+  async function placeFor(to: string, archive: Archive, open: () => Promise<Archive>): Promise<string> {
     const archiving = {
       open: () => Promise.resolve(archive),
-      places: [{ name: 'copy', open } as unknown as Place],
+      places: [{ name: 'copy', access: { location: 'second' }, open } as unknown as Place],
     };
-    return placeWith(archiving, parseTarget(to), { nowMs: NOW_MS, signal: never });
+    const then = { ...clock, wallMs: () => NOW_MS };
+    return (await openRestoreSource(archiving, { target: parseTarget(to) }, then, never)).chosen.name;
   }
 
   test('reads the copy for what only the copy has', async () => {
@@ -460,20 +461,20 @@ describe('a restore of the cluster', () => {
     await prune(archive);
     const { name } = await pin(second, 'audit', '2026-04-10');
     for (const to of ['pin:audit', name, '2026-06-15T00:00:00Z', String(on('2026-10-09').revision)])
-      expect(await placeFor(to, archive, () => Promise.resolve(second))).toBe(second);
+      expect(await placeFor(to, archive, () => Promise.resolve(second))).toBe('second');
     for (const to of ['head', on('2027-01-14').name, 'pin:unknown'])
-      expect(await placeFor(to, archive, () => Promise.resolve(second))).toBe(archive);
+      expect(await placeFor(to, archive, () => Promise.resolve(second))).toBe('first');
   });
 
-  test('does not take the end of the copy for the newest revision', async () => {
+  test('reads the copy for the newest revision if the archive has lost its full backups', async () => {
     const { archive, objects } = await year();
     for (const { epoch, name } of built.backups) objects.delete(fullKey(epoch, name));
-    expect(await placeFor('head', archive, () => Promise.resolve(built.archive))).toBe(archive);
+    expect(await placeFor('head', archive, () => Promise.resolve(built.archive))).toBe('second');
   });
 
   test('names a copy that it needs and cannot read', async () => {
     const away = () => Promise.reject(new ArchiveStoreError('unavailable', 'no answer'));
-    expect(await placeFor('head', built.archive, away)).toBe(built.archive);
+    expect(await placeFor('head', built.archive, away)).toBe('first');
     await expect(placeFor('pin:audit', built.archive, away)).rejects.toThrow(
       /no pin.*second backup location cannot be read: no answer/,
     );
