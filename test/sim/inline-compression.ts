@@ -1,11 +1,16 @@
 import { syncBuiltinESMExports } from 'node:module';
 import zlib, { type CompressCallback, type InputType, type ZstdOptions } from 'node:zlib';
 
-/** Makes this process compress on its own thread, because a virtual clock does not wait for other ones. */
-export function compressInline(): void {
-  const zstdCompress = (plain: InputType, options: ZstdOptions, done: CompressCallback): void =>
-    done(null, zlib.zstdCompressSync(plain, options));
+const inline =
+  (convert: typeof zlib.zstdCompressSync) =>
+  (input: InputType, options: ZstdOptions, done: CompressCallback): void =>
+    done(null, convert(input, options));
 
-  Object.assign(zlib, { zstdCompress });
+/** Makes this process run zstd on its own thread, because a virtual clock does not wait for other ones. */
+export function compressInline(): void {
+  const zstdCompress = inline(zlib.zstdCompressSync);
+  const zstdDecompress = inline(zlib.zstdDecompressSync);
+
+  Object.assign(zlib, { zstdCompress, zstdDecompress });
   syncBuiltinESMExports();
 }

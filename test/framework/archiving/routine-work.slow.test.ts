@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
 import { scheduleOf } from '../../../src/protocol/options/schedule.ts';
 import { readBackOnly } from '../../backup/test-restores.ts';
+import { compressInline } from '../../sim/inline-compression.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { FORMED, world } from './archiving-world.ts';
 
@@ -10,6 +11,7 @@ const [CHUNKS, CHUNK_MS] = [20, 100];
 
 /** The member sends a snapshot in two seconds, the copy reads one in one, and the member has fallen behind. */
 function setUp() {
+  compressInline();
   const { clock, member, store, begin } = world(createMemoryArchiveStore({ grows: false }));
   const { snapshot } = member;
   const snapshots: { readonly fromMs: number; tookMs?: number }[] = [];
