@@ -1,6 +1,5 @@
 import { DEFAULT_KEEP } from '../../src/protocol/options/archive-options.ts';
 import { neededDiskMb } from '../../src/protocol/options/disk-and-memory.ts';
-import { DEFAULT_UNREACHABLE_MS } from '../../src/protocol/options/recovery-options.ts';
 import { SCHEMES } from '../../src/protocol/stores/store-kinds.ts';
 import { SCHEDULER_MEM_MB } from './app-properties.ts';
 import { type JsonSchema, splitKey } from './json-schema.ts';
@@ -110,7 +109,6 @@ const FORMER_DEFAULTS: Readonly<Record<string, readonly (string | number)[]>> = 
   'scheduler.zk': [DCOS_ZOOKEEPER + FORMER_ZK_PATH],
   'archive.keep_fulls': [DEFAULT_KEEP.fulls],
   'archive.keep_seconds': [DEFAULT_KEEP.ms / 1000],
-  'recovery.unreachable_timeout_seconds': [DEFAULT_UNREACHABLE_MS / 1000],
 };
 
 /** Cosmos fills in the defaults before it validates, so only a different value shows that the user has set a key. */

@@ -59,6 +59,7 @@ export function createCopyChecks(site: CopySite, connect: Connect): CopyChecks {
         timeouts: timeouts.map(({ option, wait = option, skipped }) => ({
           option,
           drillMs: skipped ? 0 : (copy[option] ?? 0),
+          // A scheduler of release 0.9 has one wait for every failure.
           productionMs: production[wait] ?? production[option] ?? 0,
         })),
         notes: [

@@ -10,9 +10,13 @@ const FILE_MODE = 0o600;
  * Replaces a file atomically by writing a temporary file and renaming it. Readers see either the old or the new
  * content, even after a crash. The new content is durable when the promise resolves.
  */
-export async function replaceFile(path: string, content: Uint8Array | string): Promise<void> {
+export async function replaceFile(
+  path: string,
+  content: Uint8Array | string,
+  draftFlags: 'w' | 'wx' = 'w',
+): Promise<void> {
   const draft = path + DRAFT_SUFFIX;
-  await writeSynced(draft, 'w', content);
+  await writeSynced(draft, draftFlags, content);
   await rename(draft, path);
   await syncDirectory(dirname(path));
 }

@@ -4,8 +4,6 @@ import { jsonOf, readBody } from '../base/body.ts';
 import { CodedError, describeError } from '../base/errors.ts';
 import { hostPort } from '../base/http-address.ts';
 import type { Logger } from '../base/ports.ts';
-import { PREVIOUS_PROTOCOL_VERSION } from '../protocol/launch.ts';
-import { toProtocolVersion } from '../protocol/member-status.ts';
 import { STATUS_WAIT_MS_MAX } from '../protocol/members-port.ts';
 import { ORDER_LENGTH_MAX, signedOrderSchema } from '../protocol/orders.ts';
 import { TRANSFER_STALL_MS } from '../protocol/recovery/download.ts';
@@ -107,17 +105,12 @@ function createHandler(
   const status = async (request: IncomingMessage, response: ServerResponse, query: URLSearchParams) => {
     const wait = waitOf(query);
     if ('error' in wait) return respond(response, 400, wait);
-    const clientProtocol = clientProtocolOf(query);
-    if (clientProtocol === null) {
-      const error = `protocol=${query.get('protocol')} must be an integer of at least ${PREVIOUS_PROTOCOL_VERSION}`;
-      return respond(response, 400, { error });
-    }
     // Proxies have their own share, so that they cannot crowd out the scheduler.
     const proxy = query.get('proxy') ?? undefined;
     const [share, max] =
       proxy === undefined ? (['others', WAITING_MAX] as const) : (['proxies', PROXIES_MAX] as const);
     if (wait.after === null || waiting[share] >= max) {
-      return respond(response, 200, toProtocolVersion(supervisor.status(), clientProtocol));
+      return respond(response, 200, supervisor.status());
     }
     const gone = new AbortController();
     request.once('close', () => gone.abort('closed'));
@@ -126,7 +119,7 @@ function createHandler(
     try {
       const signal = AbortSignal.any([gone.signal, closing]);
       const next = await supervisor.waitStatus(wait.after, wait.waitMs, signal, proxy, query.has('moving'));
-      respond(response, 200, toProtocolVersion(next, clientProtocol));
+      respond(response, 200, next);
     } finally {
       waiting[share] -= 1;
     }
@@ -213,13 +206,6 @@ function waitOf(query: URLSearchParams): { after: number | null; waitMs: number 
     return { error: `waitMs=${waitMs} must be an integer from 0 to ${STATUS_WAIT_MS_MAX}` };
   }
   return { after: Number(after), waitMs: Number(waitMs) };
-}
-
-/** Parses the protocol version that the client supports. Returns `null` if the value is invalid. */
-function clientProtocolOf(query: URLSearchParams): number | null {
-  const text = query.get('protocol');
-  if (text === null) return PREVIOUS_PROTOCOL_VERSION;
-  return /^[1-9]\d{0,5}$/.test(text) ? Number(text) : null;
 }
 
 function respond(response: ServerResponse, status: number, body: unknown): void {

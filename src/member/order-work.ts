@@ -197,7 +197,7 @@ export class OrderWork {
       return { finding: await workOnSpace({ clock, client }, order, signal) };
     });
     this.#busy = null;
-    if (receipt.outcome === 'done') this.#space = withDone(this.#space, order, receipt);
+    if (receipt.outcome === 'done') this.#space = withDone(this.#space, order);
     return receipt;
   }
 

@@ -2,7 +2,7 @@ import type { Clock } from '../base/ports.ts';
 import { type EtcdClient, EtcdError } from '../etcd/port.ts';
 import { compareUint64 } from '../protocol/identifiers.ts';
 import type { MaintenanceResults } from '../protocol/member-status.ts';
-import type { Finding, OrderBody, Receipt } from '../protocol/orders.ts';
+import type { Finding, OrderBody } from '../protocol/orders.ts';
 import { measureSpace } from './space-measure.ts';
 
 /** The orders that maintain or inspect etcd's database. */
@@ -20,19 +20,13 @@ const HASH_MS_MAX = 60_000;
 const PAGE_MS_MAX = 5_000;
 
 /** Adds the result of a completed order to the maintenance results that the supervisor reports. */
-export function withDone(
-  before: MaintenanceResults,
-  { kind, args }: SpaceOrder,
-  { finding }: Receipt,
-): MaintenanceResults {
+export function withDone(before: MaintenanceResults, { kind, args }: SpaceOrder): MaintenanceResults {
   if (kind === 'defragment') return { ...before, defragmented: args.run };
   if (kind === 'compact') {
     const isHigher = before.compacted === null || compareUint64(args.revision, before.compacted) > 0;
     return isHigher ? { ...before, compacted: args.revision } : before;
   }
-  if (finding?.kind !== 'hash-kv') return before;
-  const { kind: _, ...hash } = finding;
-  return { ...before, hash };
+  return before;
 }
 
 /** Executes a maintenance or inspection order on this member's etcd. On failure, rejects with an `EtcdError`. */

@@ -11,12 +11,10 @@ export const FLAGS_VARIABLE = 'ETCD_MESOS_LAUNCH_FLAGS';
 export const MEMORY_VARIABLE = 'ETCD_MESOS_LAUNCH_MEM';
 
 /**
- * The version of the scheduler-supervisor protocol, which covers statuses, orders and receipts. Schedulers also
- * understand the previous version. Supervisors respond in the previous version unless the scheduler requests a newer
- * one.
+ * The version of the scheduler-supervisor protocol, which covers statuses, orders and receipts. A request for a status
+ * names it, because a supervisor of release 0.9 would otherwise answer in version 1.
  */
 export const PROTOCOL_VERSION = 2;
-export const PREVIOUS_PROTOCOL_VERSION = 1;
 /**
  * The version of the {@link Launch} format. It is independent of the protocol version, so that a new scheduler can
  * still launch old supervisors. Bump this version only for changes that old supervisors cannot parse.

@@ -1,14 +1,12 @@
 import * as z from 'zod';
 import { etcdId, logPosition, slotName, uint64Text } from './identifiers.ts';
-import { PREVIOUS_PROTOCOL_VERSION, PROTOCOL_VERSION } from './launch.ts';
+import { PROTOCOL_VERSION } from './launch.ts';
 import { recoveryStatusSchema } from './recovery/jobs.ts';
 import { tlsStatusSchema } from './tls/member-tls.ts';
 
 /*
- * Defines the response to `GET /v1/status?protocol=<n>`, which describes a supervisor and its etcd process. The
- * supervisor uses the highest protocol version that the scheduler also supports. New versions may add fields, but must
- * not change or remove any. Older schedulers ignore the new fields. {@link toProtocolVersion} must translate any new
- * enum value for older schedulers.
+ * Defines the response to `GET /v1/status?protocol=<n>`, which describes a supervisor and its etcd process. New releases may
+ * add fields, but must not change or remove any, nor add a value to an enum.
  */
 
 const position = z.object(logPosition.shape);
@@ -95,11 +93,11 @@ const spaceSchema = z.object({
   defragmented: z.string().nullable(),
   /** The highest revision that was compacted. */
   compacted: uint64Text.nullable(),
-  /** Only for schedulers up to 0.5. It does not say when the hash was taken. */
+  /** Always `null` from this supervisor. A scheduler of release 0.9 requires the field. */
   hash: kvHashSchema.nullable(),
 });
 export type MaintenanceResults = z.infer<typeof spaceSchema>;
-/** The initial value, before the supervisor has run any defragmentation, compaction or HashKV call. */
+/** The initial value, before the supervisor has run any defragmentation or compaction. */
 export const NO_MAINTENANCE_RESULTS: MaintenanceResults = { defragmented: null, compacted: null, hash: null };
 
 export const memberStatusSchema = z.object({
@@ -150,13 +148,13 @@ export const memberStatusSchema = z.object({
   probe: probeSchema.nullable(),
   /** Human-readable descriptions of known defects in the running etcd version. */
   warnings: z.array(z.string()),
-  /** The version of the task's etcd binary, or `null` if not reported. Added in protocol version 2. */
+  /** The version of the task's etcd binary, or `null` if not reported. */
   program: z.string().nullable().default(null),
-  /** Set while etcd is defragmenting and may therefore not respond. Added in protocol version 2. */
+  /** Set while etcd is defragmenting and may therefore not respond. */
   busy: z.enum(['defragmenting']).nullable().default(null),
   /**
    * Set if etcd is running but requires authentication. The supervisor cannot log in, so it cannot change the
-   * cluster. Some etcd versions also reject status requests. Added in protocol version 2.
+   * cluster. Some etcd versions also reject status requests.
    */
   needsUser: z
     .object({
@@ -165,7 +163,7 @@ export const memberStatusSchema = z.object({
     })
     .nullable()
     .default(null),
-  /** Whether etcd refuses to start because its data differs from its peers' data. Added in protocol version 2. */
+  /** Whether etcd refuses to start because its data differs from its peers' data. */
   differs: z.boolean().default(false),
   /** The hash with which etcd has failed that check, until it serves again. Absent if the supervisor is too old. */
   refusal: kvHashSchema.optional(),
@@ -175,7 +173,7 @@ export const memberStatusSchema = z.object({
   openFilesMax: z.number().int().optional(),
   /** The free space on the disks of the volumes, as far as it is known. Absent if the supervisor is too old. */
   freeBytes: z.object({ data: z.number().optional(), wal: z.number().optional() }).optional(),
-  /** The results of the latest defragmentation, compaction and HashKV call. Added in protocol version 2. */
+  /** The results of the latest defragmentation and compaction. */
   space: spaceSchema.default(NO_MAINTENANCE_RESULTS),
   /** The hash that the running etcd has logged for its last compaction, if any. etcd 3.4 logs none. */
   compactionHash: kvHashSchema.optional(),
@@ -222,13 +220,3 @@ export const memberStatusSchema = z.object({
 export type MemberStatus = z.infer<typeof memberStatusSchema>;
 export type SupervisorPhase = MemberStatus['phase'];
 export type LogPosition = z.infer<typeof position>;
-
-/**
- * Converts a status to a protocol version that the requesting scheduler supports. The conversion is needed because
- * schedulers from the previous release reject newer formats.
- */
-export function toProtocolVersion(status: MemberStatus, readerVersion: number): unknown {
-  if (readerVersion >= PROTOCOL_VERSION) return status;
-  const { busy: _, needsUser: __, differs: ___, space: ____, program: _____, ...known } = status;
-  return { ...known, protocol: PREVIOUS_PROTOCOL_VERSION };
-}

@@ -227,21 +227,6 @@ export function isClusterChange({ kind }: Pick<OrderBody, 'kind'>): boolean {
   return CLUSTER_CHANGES.has(kind);
 }
 
-/** The order kinds added in protocol version 2. Version 1 supervisors reject them as malformed. */
-const SINCE_2: ReadonlySet<OrderKind> = new Set<OrderKind>([
-  'downgrade',
-  'defragment',
-  'compact',
-  'disarm',
-  'hash-kv',
-  'measure-space',
-]);
-
-/** Returns the minimum protocol version that supports this kind of order. */
-export function protocolOf(kind: OrderKind): number {
-  return SINCE_2.has(kind) ? 2 : 1;
-}
-
 export const orderSchema = z.intersection(envelope, orderBodySchema);
 export type Order = z.infer<typeof orderSchema>;
 

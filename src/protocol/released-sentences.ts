@@ -6,6 +6,11 @@
 /** Begins the message of a restore that waits for a sign of life. Earlier releases gave it the code `archive-in-use`. */
 export const WATCHING = 'watching';
 
+/** A scheduler's view names a member's release only in the words of its step in the plan `update`. */
+export function findReleaseBeforeUpdate(step: string): string | undefined {
+  return /^etcd-mesos (\S+) with /.exec(step)?.[1];
+}
+
 /** The activity by which `defragment` knows that a member is done. */
 export const DEFRAGMENTED = 'defragment its database';
 
@@ -25,17 +30,6 @@ export function findLastWriteMs(reason: string): number | null {
   const [, time = ''] = /^built from full backup \S+ and the log up to (\S+)$/.exec(reason) ?? [];
   const atMs = Date.parse(time);
   return Number.isNaN(atMs) ? null : atMs;
-}
-
-/** Begins a proxy's warning. Up to release 0.7, its status has no field for this. */
-export const NOT_CERTIFIED = 'cannot get or renew the certificate';
-
-export function describeRevokedProxies(name: string): string {
-  return `the proxies of ${name} were revoked`;
-}
-
-export function findRevokedProxies(text: string): string | undefined {
-  return /the proxies of (\S+) were revoked/.exec(text)?.[1];
 }
 
 /** Begins the reason in a move's report. Release 0.6 keeps the old cluster's ID nowhere else. */

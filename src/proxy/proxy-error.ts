@@ -1,5 +1,4 @@
 import { CodedError } from '../base/errors.ts';
-import { describeRevokedProxies } from '../protocol/released-sentences.ts';
 
 /** A request from or to the proxy has failed. Except for `new-epoch`, the proxy retries and shows the error in its status. */
 export class ProxyError extends CodedError<
@@ -25,7 +24,7 @@ export class RevokedError extends CodedError<
 > {
   readonly tokenName: string;
   constructor(tokenName: string) {
-    super('revoked', describeRevokedProxies(tokenName));
+    super('revoked', `the proxies of ${tokenName} were revoked`);
     this.tokenName = tokenName;
   }
 }

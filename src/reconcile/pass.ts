@@ -1,11 +1,10 @@
-import { command, type Message, messageFields, sentences } from '../base/message.ts';
+import { command, type Message, messageFields } from '../base/message.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
-import { type OrderBody, type OrderKind, protocolOf } from '../protocol/orders.ts';
+import type { OrderBody } from '../protocol/orders.ts';
 import { type ClusterRecord, seatsOf as seatsOfRecord } from '../protocol/record/cluster-record.ts';
 import type { Seat } from '../protocol/record/seat.ts';
 import type { Action, Blocked, Decision, Delivery, Want } from './decision.ts';
 import { FRESH_MS, type MemberView, type Observation, type Spec, type TaskEvidence } from './observation.ts';
-import type { Objection } from './quorum.ts';
 import { NO_REQUESTS } from './recovery/requests.ts';
 
 /** The inputs and results of one call to `decide`. The pass works on its own mutable copy of the cluster record. */
@@ -81,7 +80,7 @@ export function block(pass: Pass, code: Blocked['code'], slot: string | null, me
   pass.blocked.push({ code, slot, ...messageFields(message) });
 }
 
-/** Queues an order for the seat's supervisor, or reports that the supervisor is too old to support the order. */
+/** Queues an order for the seat's supervisor. */
 export function order(
   pass: Pass,
   seat: DraftSeat,
@@ -89,11 +88,6 @@ export function order(
   reason: string,
   attempt: number = pass.record.epoch.attempt,
 ): void {
-  const objection = objectionToOrder(pass, seat, body.kind);
-  if (objection !== null) {
-    block(pass, 'older-supervisor', seat.slot, objection);
-    return;
-  }
   const epoch = pass.record.epoch.number;
   pass.actions.push({ kind: 'order', seat: structuredClone(seat), body, epoch, attempt, reason });
   wakeWithin(pass, BUSY_WAKE_MS);
@@ -116,14 +110,6 @@ export function updateNeedsForce({ size, seats }: ClusterRecord): boolean {
 /** Advice must work in the state in which it is printed (rule H7). */
 export function updateCommandOf(record: ClusterRecord): Message {
   return updateNeedsForce(record) ? command('update start --force') : command('update start');
-}
-
-/** Returns an error message if the supervisor is known to be too old for this kind of order, or `null` otherwise. */
-export function objectionToOrder(pass: Pass, seat: DraftSeat, kind: OrderKind): Objection {
-  const status = freshStatus(pass, seat);
-  if (status === null || status.protocol >= protocolOf(kind)) return null;
-  const rollOut = sentences`to upgrade the supervisor, run ${updateCommandOf(pass.record)}`;
-  return sentences`the supervisor of ${seat.slot} (build ${status.build}) is too old to support ${kind} requests; ${rollOut}`;
 }
 
 export function viewOf(pass: Facts, seat: Seat): MemberView | undefined {

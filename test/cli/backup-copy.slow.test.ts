@@ -45,7 +45,7 @@ test('backup copy encrypts an archive, keeps its key, changes it and removes it'
 test('backup copy reports damage, and refuses to copy an archive to itself', async () => {
   const { at, history } = await setUp();
   const data = join(at('first'), fullDataKey(2, (await history.full()).name));
-  await writeFile(data, (await readFile(data)).fill('?', 9000, 9004));
+  await writeFile(data, (await readFile(data)).fill('?', 100, 104));
   const { code, stdout } = await copy(at('first'), at('copy'), '--json');
   expect(JSON.parse(stdout)).toMatchObject({
     fullsCopied: 4,

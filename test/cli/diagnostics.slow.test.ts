@@ -24,7 +24,7 @@ async function setUp() {
   };
 }
 
-test('a scheduler of an earlier release gives its status, and the rest is named as missing', async () => {
+test('what a scheduler does not give is named as missing, and no secret is written', async () => {
   const { port, out, run, text } = await setUp();
   const view = {
     ...sampleView({

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { listenForSchedulers } from '../../src/member/http-server.ts';
-import { LAUNCH_VARIABLE, PREVIOUS_PROTOCOL_VERSION } from '../../src/protocol/launch.ts';
+import { LAUNCH_VARIABLE } from '../../src/protocol/launch.ts';
 import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { createMembersHttp } from '../../src/runtime/http/members-http.ts';
 import { createModelWorld, key, launch } from '../member/model-member.ts';
@@ -29,7 +29,6 @@ describe('access to supervisors over HTTP', () => {
     const http = createHttpTransport();
     return {
       members: createMembersHttp(http),
-      previous: createMembersHttp(http, PREVIOUS_PROTOCOL_VERSION),
       url: `http://127.0.0.1:${port}`,
       unused: `http://127.0.0.1:${unused}`,
       launch: { ...launch, task: supervisor.task },
@@ -101,13 +100,6 @@ async function createSimulated() {
   await clock.runUntil(() => member.listening, 10_000);
   return {
     members: createSimMembers({ clock, network, members, fromHost: scheduler }),
-    previous: createSimMembers({
-      clock,
-      network,
-      members,
-      fromHost: scheduler,
-      understood: PREVIOUS_PROTOCOL_VERSION,
-    }),
     url: `http://${launch.host}:${launch.ports.supervisor}`,
     unused: `http://${launch.host}:1`,
     launch,

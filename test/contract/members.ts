@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { describeError } from '../../src/base/errors.ts';
-import { type Launch, PREVIOUS_PROTOCOL_VERSION, PROTOCOL_VERSION } from '../../src/protocol/launch.ts';
+import type { Launch } from '../../src/protocol/launch.ts';
 import { type MemberStatus, memberStatusSchema } from '../../src/protocol/member-status.ts';
 import { type Members, MembersError, STATUS_WAIT_MS_MAX } from '../../src/protocol/members-port.ts';
 import {
@@ -18,8 +18,6 @@ import type { VirtualClock } from '../sim/virtual-clock.ts';
 /** A running supervisor on a new volume, and clients for that supervisor. */
 export interface MembersFixture {
   readonly members: Members;
-  /** A client that supports only the previous protocol version, like a scheduler from the previous release. */
-  readonly previous: Members;
   readonly url: string;
   /** An address at which nothing listens. */
   readonly unused: string;
@@ -99,25 +97,6 @@ export function membersContract(create: () => Promise<MembersFixture>): void {
       identity: null,
       fence: { epoch: 0 },
     });
-  });
-
-  test('returns the status in the protocol version that the scheduler supports', async () => {
-    expect((await status()).protocol).toBe(PROTOCOL_VERSION);
-    const { previous, url } = fixture;
-    const plain = await settle(previous.status(url, null, never()));
-    expect(plain.protocol).toBe(PREVIOUS_PROTOCOL_VERSION);
-    const changed = await settle(previous.status(url, { after: plain.sequence - 1, waitMs: 0 }, never()));
-    expect(changed).toEqual({ ...plain, wallMs: changed.wallMs });
-  });
-
-  test('executes and acknowledges orders from a scheduler running the previous release', async () => {
-    const { previous, url } = fixture;
-    for (const body of [prepare, starts('bootstrap')]) {
-      const receipt = await settle(previous.order(url, order(body), never()));
-      expect(receipt).toMatchObject({ outcome: 'done', problem: null });
-    }
-    const now = await settle(previous.status(url, null, never()));
-    expect(now).toMatchObject({ protocol: PREVIOUS_PROTOCOL_VERSION, identity: { started: true } });
   });
 
   test('executes orders and updates the status', async () => {

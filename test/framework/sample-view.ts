@@ -10,7 +10,7 @@ export function sampleView(changes: Partial<PublishedView> = {}): PublishedView 
   const members = [0, 1, 2].map((index) => sampleMember(index));
   return publishedViewSchema.parse({
     atMs: Date.UTC(2026, 0, 2, 3, 4, 5),
-    build: '0.1.0 (source)',
+    build: '0.9.0 (sample)',
     scheduler: { url: 'http://10.0.0.8:23400', elected: true, terms: 1 },
     framework: { name: 'etcd', id: '3f0b-0000', generation: 2 },
     cluster: '7f2c',

@@ -44,7 +44,7 @@ test('a defragmentation that takes longer than the order allows has failed', asy
   expect(supervisor.status()).toMatchObject({ busy: null, space: { defragmented: null } });
 });
 
-test('the status has the highest compaction and the newest hash; a compacted revision has no hash', async () => {
+test('the status has the highest compaction, a receipt has the hash, and a compacted revision has no hash', async () => {
   const compact = (revision: string): OrderBody => ({ kind: 'compact', args: { revision } });
   await supervisor.give(compact('20'));
   await supervisor.give(compact('9'));
@@ -54,7 +54,7 @@ test('the status has the highest compaction and the newest hash; a compacted rev
   const hash: OrderBody = { kind: 'hash-kv', args: { revision: '30' } };
   const finding = { revision: '30', hash: 7, compactRevision: '3' };
   expect((await supervisor.give(hash)).finding).toEqual({ kind: 'hash-kv', ...finding });
-  expect(supervisor.status().space).toEqual({ defragmented: null, compacted: '21', hash: finding });
+  expect(supervisor.status().space).toEqual({ defragmented: null, compacted: '21', hash: null });
   world.etcd.refusal = new EtcdError('future-revision', 'not yet');
   expect(await supervisor.give(hash)).toMatchObject({ outcome: 'failed', problem: 'revision-unavailable' });
   await supervisor.give({ kind: 'disarm', args: { memberId: 'f1', alarm: 'NOSPACE' } });

@@ -2,7 +2,6 @@ import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { runCli } from '../cli/run-cli.ts';
-import { releasedProgram, WITH_START } from '../compatibility/released-program.ts';
 import { skipWithout } from '../needs.ts';
 import { awaitStatus } from '../production/advice.ts';
 import { outputOf, PHASE_MS_MAX, seatOf, startTrial, type Trial } from '../production/trial.ts';
@@ -47,15 +46,11 @@ test('a follower that has received a damaged leader’s snapshot does not help t
   expect(trial.record().seats.map(({ lost }) => lost)).toEqual([null, null, null]);
 });
 
-test('the outvoted volume of a member of 0.6 is marked, outlives the record, and can be read until it is discarded', async (context) => {
+test('an outvoted volume is marked, outlives the record, and can be read until it is discarded', async (context) => {
   const etcd = releaseFrom(context, 6).path;
-  const released = await releasedProgram(context, WITH_START);
   const trial = await openTrial();
-  trial.startBuilt(released, `--etcd-binary=${etcd}`, '--bootstrap-window=60s');
+  trial.start(`--etcd-binary=${etcd}`, '--bootstrap-window=60s');
   const damaged = seatOf(await trial.settled('the members'), 'etcd-1');
-  await trial.scheduler().stop();
-  trial.start(`--etcd-binary=${etcd}`);
-  await trial.settled('the upgraded scheduler');
   await rot(trial, damaged, (await storeValue(trial, damaged, damaged, 'account')).right);
   signalEtcd(trial, damaged, 'SIGKILL');
   const directory = join(trial.volumeOf(damaged), 'epoch-1');

@@ -7,8 +7,6 @@ test.for([
   [released.DEFRAGMENTED, 'defragment its database'],
   [released.ALREADY_REPORTED, 'Command has already been reported or completed: '],
   [released.FINAL_FULL_REASON, 'the state before restore '],
-  [released.NOT_CERTIFIED, 'cannot get or renew the certificate'],
-  [released.describeRevokedProxies('edge'), 'the proxies of edge were revoked'],
   [released.describeMovedCluster('1f'), 'the old cluster 1f was fenced'],
   [released.MOVE_REMARKS.v2Left, 'the keys of the v2 API were left behind'],
   [released.MOVE_REMARKS.v2Unread, 'the v2 API could not be read, and any keys there were left behind'],
@@ -31,7 +29,6 @@ test.for([
 });
 
 test('the facts in an earlier release’s words are recognised', () => {
-  expect(released.findRevokedProxies('refused: the proxies of edge were revoked')).toBe('edge');
   expect(released.wasKilled('etcd exited with SIGKILL: starting')).toBe(true);
   expect(released.findMovedCluster('the old cluster 1f was fenced by the alarm 7')).toBe('1f');
   expect('etcd crashed on a copy: a key'.replace(released.LAST_WORDS, '$1')).toBe('etcd crashed on a copy: ');

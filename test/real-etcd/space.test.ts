@@ -75,7 +75,6 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       const at = withoutAlarm.probe?.revision ?? '0';
       const hash = await member.order({ kind: 'hash-kv', args: { revision: at } });
       expect(hash.finding).toMatchObject({ kind: 'hash-kv', revision: at, compactRevision: revision });
-      expect((await member.status()).space.hash).toMatchObject({ revision: at, compactRevision: revision });
       expect(await member.order({ kind: 'hash-kv', args: { revision: '2' } })).toMatchObject({
         outcome: 'failed',
         problem: 'revision-unavailable',

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { isSameArtifact, tarballId, writePin } from '../../src/protocol/artifact-pin.ts';
 import type { Probe } from '../../src/protocol/member-status.ts';
 import { parseRecord } from '../../src/protocol/record/stored-record.ts';
 import { type SmallMember, SmallWorld } from './small-world.ts';
@@ -96,26 +95,6 @@ describe('without a quorum', () => {
     world.until(() => world.isWhole(), 100);
     expect(world.record.seats.map(({ id }) => id)).toEqual(before);
     expect(world.story.filter((line) => line.startsWith('member-'))).toEqual([]);
-  });
-
-  it('a supervisor of the previous release, which reports .touch as damage, is replaced by a current one', () => {
-    const world = wholeWorld();
-    const before = world.record.seats.map(({ id }) => id);
-    const [old, present] = ['8', '9'].map((digit) => {
-      const source = { from: 'scheduler' } as const;
-      return writePin({ id: tarballId(digit.repeat(64)), etcd: '3.5.30', source });
-    }) as [string, string];
-    world.spec = { ...world.spec, artifact: present, kept: new Map([['8'.repeat(64), 'old']]) };
-    const seats = world.record.seats.map((seat) => ({ ...seat, pinned: { ...seat.pinned, artifact: old } }));
-    world.record = { ...world.record, seats };
-    for (const slot of SLOTS) find(world, slot, 'corrupt');
-    giveUp(world, SLOTS, TOUCH);
-    world.step();
-    expect(world.story.filter((line) => line.startsWith('kill'))).toHaveLength(3);
-    for (const slot of SLOTS) find(world, slot, null);
-    world.until(() => world.isWhole(), 100);
-    expect(world.record.seats.map(({ id }) => id)).toEqual(before);
-    expect(world.record.seats.every(({ pinned }) => isSameArtifact(pinned.artifact, present))).toBe(true);
   });
 
   it('members on unreachable agents are not replaced until the others are a quorum', () => {
@@ -227,14 +206,13 @@ describe('with a quorum', () => {
     expect(world.story).toEqual([]);
   });
 
-  it('a learner becomes a voter although its older supervisor reports .touch as damage', () => {
+  it('no member is given up because a supervisor before 0.9 calls its data corrupt', () => {
     const world = wholeWorld();
-    world.loseAgent('etcd-1');
-    world.until(() => world.members.get('seat-4')?.phase === 'running');
-    const learner = world.members.get('seat-4');
-    if (learner !== undefined) learner.dataProblem = 'corrupt';
-    world.until(() => world.isWhole());
-    expect(world.seat('etcd-1').id).toBe('seat-4');
+    world.build = '0.1.0+1a';
+    for (const slot of SLOTS) find(world, slot, 'corrupt');
+    for (let passes = 0; passes < 5; passes += 1) world.step();
+
+    expect(world.record.seats.map(({ lost }) => lost)).toEqual([null, null, null]);
   });
 
   it('a member whose data lacks entries that it had reported does not return', () => {

@@ -311,13 +311,6 @@ describe('a downgrade to the previous minor version of etcd', () => {
     expect(world.downgrade).toBeNull();
   });
 
-  it('waits until the supervisors are new enough to prepare it', () => {
-    const world = downgrading();
-    world.knowsProgram = false;
-    idle(world);
-    expect(blockedBy(world, 'update-waits')).toContain('First update the members to this etcd-mesos');
-    expect(downgrades(world)).toBe(0);
-  });
 });
 
 describe('an upgrade from 3.4 to 3.5 while authentication is on', () => {

@@ -44,7 +44,6 @@ export interface SmallMember {
   dataProblem: MemberStatus['dataProblem'];
   servesPeers: boolean;
   /** The supervisor's protocol version. */
-  protocol: number;
   space: MemberStatus['space'];
   /** Whether etcd refuses to start because its data is inconsistent with its peers. */
   differs: boolean;
@@ -85,6 +84,8 @@ function blankRecord(size: number): ClusterRecord {
 }
 
 export class SmallWorld {
+  /** Of every supervisor. */
+  build = 'test';
   spec: Spec;
   record: ClusterRecord;
   nowMs = 1_000_000;
@@ -285,8 +286,8 @@ export class SmallWorld {
 
   protected status(member: SmallMember): MemberStatus {
     return {
-      protocol: member.protocol,
-      build: 'test',
+      protocol: PROTOCOL_VERSION,
+      build: this.build,
       cluster: this.record.cluster,
       slot: member.seat.slot,
       seat: member.seat.id,
@@ -452,7 +453,6 @@ export class SmallWorld {
       floor: null,
       dataProblem: null,
       servesPeers: this.servePeers,
-      protocol: PROTOCOL_VERSION,
       space: NO_MAINTENANCE_RESULTS,
       differs: false,
       sizeBytes: 1_000,

@@ -115,16 +115,6 @@ describe('a defragment command', () => {
     expect(actionLog(world)).toEqual(['defragment etcd-1']);
   });
 
-  it('is rejected if a supervisor is too old for the order', () => {
-    const world = wholeWorld();
-    world.member('etcd-1').protocol = 1;
-    expect(tell(world, defragment())).toMatchObject({
-      outcome: 'refused',
-      message: expect.stringMatching(/the supervisor of etcd-1 .* is too old .* upgrade the supervisor/),
-    });
-    expect(tell(world, defragment('etcd-2')).outcome).toBe('done');
-  });
-
   it('can be repeated, but is rejected for other members while it runs', () => {
     const world = wholeWorld();
     world.rewritesHang = true;

@@ -59,7 +59,7 @@ describe('a new cluster with --tls=required', () => {
     world.knowsTls = false;
     world.wait(20);
     expect(world.starts).toEqual([]);
-    expect(world.waits()).toContain('too old for TLS');
+    expect(world.waits()).toContain('has not got its certificates');
   });
 
   it('is closed from the start if it is restored from an archive', () => {
@@ -267,9 +267,10 @@ describe('the switch', () => {
   it('waits for supervisors that are too old, and says so', () => {
     const world = worldThatIs('open');
     world.knowsTls = false;
+    world.build = '0.2.0+1a';
     world.setOption(true);
     world.wait(20);
-    expect(world.waits()).toContain('too old for TLS; run etcd-mesos update start');
+    expect(world.waits()).toContain('must be updated first; run etcd-mesos update start');
     world.loseAgent('etcd-1');
     world.step();
     world.until(() => world.isWhole());

@@ -1,13 +1,10 @@
-import { execFileSync, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
-import { PROGRAM } from '../built-program.ts';
 import { runCli } from '../cli/run-cli.ts';
-import { releasedProgram, WITH_START } from '../compatibility/released-program.ts';
 import { skipUnless, skipWithout } from '../needs.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
-import { startProxy } from '../proxy/proxy-process.ts';
 import { acceptedEtcds, type EtcdBinary, installedEtcds, scenarioEtcd } from '../real-etcd/binaries.ts';
 import { enableAuthentication, etcdctlOf } from '../tls/proxy-users.ts';
 import { freePorts, until } from '../wait.ts';
@@ -327,28 +324,4 @@ test('an old cluster that is newer than ours is refused', async (context) => {
   start(`--etcd-binary=${ours?.path}`);
   await startMovingProxy(trial, old);
   expect(await refusalOf(...CUT_OVER)).toContain('but the members run etcd');
-});
-
-test('a proxy and a supervisor of release 0.6 are named as untested, and refuse nothing', async (context) => {
-  const released = await releasedProgram(context, WITH_START);
-  const { trial, from, old } = await prepare(context);
-  const output = join(trial.directory, 'released');
-  execFileSync(process.execPath, [
-    join(released, '../../scripts/artifact.ts'),
-    `--output=${output}`,
-    `--etcd=${from.path}`,
-  ]);
-  trial.startBuilt(
-    PROGRAM,
-    '--artifact=serve',
-    '--cluster-size=1',
-    ...old.flags,
-    `--artifact-file=${globSync(`${output}/*.tar.gz`)[0]}`,
-  );
-  const proxy = await startProxy(context, [`--scheduler=${trial.apiUrl}`, ...old.flags], {}, [], released);
-  await awaitReadyToMove(trial);
-  expect(oneLine(await trial.command(...CUT_OVER))).toMatch(
-    /untested .*the supervisor of etcd-0 .* earlier release.*the proxy on 127\.0\.0\.1, because it is of an earlier release/,
-  );
-  await etcdctlOf(from, `--endpoints=${proxy.url}`)('put after 1');
 });

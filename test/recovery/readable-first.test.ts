@@ -1,12 +1,8 @@
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { runCli } from '../cli/run-cli.ts';
-import { PREVIOUS, releasedProgram } from '../compatibility/released-program.ts';
-import { releaseOf } from '../operations/releases.ts';
-import { outputOf, PHASE_MS_MAX } from '../production/trial.ts';
 import { statusOf } from './clients.ts';
-import { loseMajority, startRecoveryTrial } from './trial.ts';
+import { startRecoveryTrial } from './trial.ts';
 
 test('a restore from a damaged backup stops no member, and works from a verified one', async (context) => {
   const trial = await startRecoveryTrial(context);
@@ -32,21 +28,4 @@ test('a restore from a damaged backup stops no member, and works from a verified
   await trial.awaitArchived(later);
   await trial.command('restore', '--into-cluster', `--to=${later}`, '--yes');
   expect(trial.record().epoch.number).toBe(2);
-});
-
-test('members of the previous release, which cannot read the data of etcd 3.7, recover from a disk', async (context) => {
-  const args = ['--artifact=serve', '--etcd-binary', releaseOf(context, 7).path];
-  const released = await releasedProgram(context, PREVIOUS);
-  const trial = await startRecoveryTrial(context, { isOpen: true });
-  trial.startBuilt(released, ...args, '--archive', trial.archive);
-  const clients = await trial.startClients();
-  await trial.scheduler().stop();
-  trial.start(...args, '--archive', trial.archive);
-  await trial.members();
-  await trial.awaitArchived(await clients.awaitWrites(50));
-  await loseMajority(trial, clients);
-  expect(trial.record().recoveries.at(-1)?.result?.sourceSeat).toEqual(expect.any(String));
-  // The clients are still writing, and the archive has backups of both releases.
-  const verified = await runCli(['backup', 'verify', '--archive', trial.archive], {}, null, PHASE_MS_MAX);
-  expect(outputOf(verified)).toContain('all data is intact and can be restored');
 });

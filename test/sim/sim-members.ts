@@ -1,7 +1,5 @@
 import type { Clock } from '../../src/base/ports.ts';
 import type { ServedFile } from '../../src/member/recovery/data-file-server.ts';
-import { PROTOCOL_VERSION } from '../../src/protocol/launch.ts';
-import { memberStatusSchema, toProtocolVersion } from '../../src/protocol/member-status.ts';
 import { type Members, MembersError, STATUS_WAIT_MS_MAX } from '../../src/protocol/members-port.ts';
 import { type SignedOrder, signedOrderSchema } from '../../src/protocol/orders.ts';
 import type { Network } from './network.ts';
@@ -16,8 +14,6 @@ export interface SimMembersOptions {
   readonly fromHost: string;
   /** Called for every order that was carried out. */
   readonly onDone?: (task: string, order: SignedOrder) => void;
-  /** The newest protocol version that the client supports. Default: this build's version. */
-  readonly understood?: number;
 }
 
 /** The connect timeout of the real transport. */
@@ -28,7 +24,7 @@ const CONNECT_MS = 5_000;
  * While message faults are enabled, requests and responses may be duplicated, delayed or lost.
  */
 export function createSimMembers(options: SimMembersOptions): Members {
-  const { clock, network, members, fromHost, understood = PROTOCOL_VERSION } = options;
+  const { clock, network, members, fromHost } = options;
   const memberAt = (url: string, { hostname, port }: URL): SimMember => {
     for (const member of members) {
       const matchesUrl = member.host === hostname && String(member.launch.ports.supervisor) === port;
@@ -96,11 +92,7 @@ export function createSimMembers(options: SimMembersOptions): Members {
         throw new MembersError('malformed', `${url}: invalid long poll (waitMs=${waitMs}, after=${after})`);
       }
       return await request(url, signal, async (member) => {
-        const status = { ...(await member.status(wait, signal)), wallMs: clock.wallMs() };
-        // This is a hot path, so re-parse the status only when it must be converted to an older protocol version.
-        return understood < PROTOCOL_VERSION
-          ? memberStatusSchema.parse(toProtocolVersion(status, understood))
-          : status;
+        return { ...(await member.status(wait, signal)), wallMs: clock.wallMs() };
       });
     },
     order: async (url, order, signal) =>

@@ -37,7 +37,7 @@ export const MEMBER_PROBLEMS = {
     remedy: sentences`Free space on that disk, or move the member with ${commandName('pod replace')}.`,
   }),
   'disk-space-unknown': row('unproven', 'service', 'Notice', {
-    meaning: 'The supervisor is of release 0.5 or earlier, or its disk reports no size.',
+    meaning: 'The member’s disk reports no size.',
     remedy: sentences`Watch that disk yourself. If the supervisor is old, run ${commandName('update start')}.`,
   }),
   'few-open-files': row('warning', 'service', 'Warning', {
@@ -47,7 +47,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'flag-not-used': row('warning', 'service', 'Warning', {
     meaning: 'A member runs without some of [`--etcd-flags`](configure.md#flags-of-etcd).',
-    remedy: sentences`Correct the flag that etcd rejects, or run ${commandName('update start')} if the supervisor is too old.`,
+    remedy: sentences`Correct the flag that etcd rejects, and run ${commandName('update start')}.`,
   }),
   'foreign-member': row('warning', 'data', 'Blocked', {
     meaning: 'etcd lists a member that the scheduler has not added.',

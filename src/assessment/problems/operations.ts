@@ -97,7 +97,8 @@ export const OPERATION_PROBLEMS = {
     next: SPACE,
   }),
   'older-supervisor': row('warning', 'service', 'Blocked', {
-    meaning: 'The member’s release does not support the operation.',
+    meaning:
+      'The member’s release is not supported. It keeps running, but options and operations may have no effect on it.',
     remedy: sentences`${commandName('update start')} updates it.`,
     next: UPDATE,
   }),

@@ -27,17 +27,15 @@ export const isPinName = (text: string): boolean => /^[A-Za-z0-9][A-Za-z0-9._-]{
 const TARGETS =
   'head (or latest), a revision number, a time with a time zone, such as 2026-03-01T09:30:00Z, or "10m ago". ' +
   'For one full backup, specify its name, or pin:<name>';
-/** The times that a scheduler or member of release 0.8 reads. */
-const RELEASED_TIME = /^[\d-]{10}[T ][\d:.]+ ?(Z|UTC|[+-]\d\d:?\d\d)$/i;
 const REVISION_MAX = 2n ** 63n - 1n;
 
 /**
- * Turns `10m ago`, or a time that another host may read differently, into a time in UTC. Returns any other text
- * unchanged. Call this once, where the text comes in, so that a preview and the work that follows it mean the same moment.
+ * Turns `10m ago`, or any other form of a time, into a time in UTC. Returns any other text unchanged.
+ * Call this once, where the text comes in, so that a preview and the work that follows it mean the same moment.
  */
 export function withAbsoluteTime(text: string, nowMs: number): string {
   const atMs = parseTimeMs(text);
-  if (Number.isFinite(atMs)) return RELEASED_TIME.test(text) ? text : timeText(atMs);
+  if (Number.isFinite(atMs)) return timeText(atMs);
 
   const [, amount] = /^(\d.{0,40}[a-z]) +ago$/i.exec(text.trim()) ?? [];
   // `1 30m` could mean an hour and a half, and `1M` a month.

@@ -7,7 +7,7 @@ import { TICKET_HEADER } from '../../protocol/recovery/ticket.ts';
 import { BUCKET_CAPABILITIES } from '../../protocol/stores/capabilities.ts';
 import type { InitialSnapshot } from '../recovery/build-ports.ts';
 import { boundedStream } from './bounded-store.ts';
-import { GATEWAY_PATH, type GatewayCall, type GatewayFile, PAGE_KEYS, unframed } from './gateway-wire.ts';
+import { GATEWAY_PATH, type GatewayCall, type GatewayFile, unframed } from './gateway-wire.ts';
 import { type ArchiveStore, ArchiveStoreError, PAGE_KEYS_MAX } from './store-port.ts';
 
 export interface GatewayOptions {
@@ -27,7 +27,7 @@ const listedSchema = z.object({
   sizeBytes: z.number().optional(),
   storedAtMs: z.number().optional(),
 });
-const pageSchema = z.array(z.union([z.string(), listedSchema]));
+const pageSchema = z.array(listedSchema);
 const descriptionSchema = z.object({ kind: z.enum(['file', 'archive']), sizeBytes: sizeSchema });
 
 /** Returns a read-only store that reads the cluster's archive through the scheduler. */
@@ -66,10 +66,9 @@ function storeOf(target: Target): ArchiveStore {
       let after = options.after ?? null;
       for (let count = options.expected ?? PAGE_KEYS_MAX; ; count = PAGE_KEYS_MAX) {
         const page = await ask(target, { kind: 'list', prefix, after, count }, pageSchema, options.signal);
-        const objects = page.map((one) => (typeof one === 'string' ? { key: one } : one));
-        yield* objects;
-        if (page.length < (typeof page[0] === 'string' ? PAGE_KEYS : count)) return;
-        after = objects.at(-1)?.key ?? null;
+        yield* page;
+        if (page.length < count) return;
+        after = page.at(-1)?.key ?? null;
       }
     },
   };

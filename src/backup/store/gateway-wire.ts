@@ -12,8 +12,6 @@ import { ArchiveStoreError, isKey, PAGE_KEYS_MAX } from './store-port.ts';
  */
 
 export const GATEWAY_PATH = '/v1/recovery-source';
-/** The number of keys in a full page of a listing without `count`. */
-export const PAGE_KEYS = 64;
 
 const key = z.string().refine(isKey);
 const byteCount = z.number().int().min(0);
@@ -35,8 +33,8 @@ export const gatewayCallSchema = z.discriminatedUnion('kind', [
     kind: z.literal('list'),
     prefix: z.string().refine((prefix) => isKey(`${prefix}a`)),
     after: z.string().nullable(),
-    /** Asks for this many objects. Releases before 0.5 neither send it nor heed it, and list only keys. */
-    count: z.number().int().min(1).max(PAGE_KEYS_MAX).optional(),
+    /** Asks for this many objects. */
+    count: z.number().int().min(1).max(PAGE_KEYS_MAX),
   }),
 ]);
 export type GatewayCall = z.infer<typeof gatewayCallSchema>;

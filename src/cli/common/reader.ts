@@ -29,9 +29,7 @@ function chooseConfiguration({ directory, view, configuration, isFollower }: Cir
   if (directory !== undefined) return readConfiguration(directory);
   if (view === undefined) return configuration ?? { kind: 'own-flags' };
 
-  // A scheduler of an earlier release does not say that it runs from the package.
-  const packaged = view.scheduler.packaged === true || dcosMode() !== null;
-  return findConfiguration({ ...view.scheduler, packaged }, view.framework.name);
+  return findConfiguration(view.scheduler, view.framework.name);
 }
 
 export function readConfiguration(directory: string): Configuration {

@@ -3,7 +3,7 @@ import { statusLine } from '../../assessment/phrase.ts';
 import { baseOf, parseHttpAddress } from '../../base/http-address.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
-import { adviceForRevoked, certificateProblemIn, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import { adviceForRevoked, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
 import type { Paint } from '../common/colours.ts';
 import { alignColumns, printResult } from '../common/output.ts';
 import { labelledSection, paragraph, textOf } from '../common/text-layout.ts';
@@ -52,7 +52,7 @@ function renderProxyStatus(untrusted: ProxyStatus, paint: Paint): string {
     statusLine(name, message === null ? result : `${result}: ${message}`),
   );
   const origin = describeOrigin(status);
-  const revoked = certificateProblemIn(status)?.revoked ?? null;
+  const revoked = status.tls?.problem?.revoked ?? null;
   return textOf([
     `${state}: ${members.length === 0 ? 'no member is known yet' : usable}, ${countOf(connections.open, 'connection')}${waiting}`,
     ...paragraph(`listening on ${listen.join(', ')}`),

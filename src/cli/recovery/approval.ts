@@ -3,7 +3,7 @@ import { hostOffOption, unreachableHostsOf } from '../../assessment/outage-statu
 import { describeJob } from '../../assessment/recovery-status.ts';
 import { command, readMessage, sentences } from '../../base/message.ts';
 import { quote } from '../../base/shell-quote.ts';
-import { recoveryReceiptSchema, WHOLE_REPORTS } from '../../protocol/api/recoveries.ts';
+import { recoveryReceiptSchema } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { reportSchema } from '../../protocol/record/recovery.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
@@ -110,7 +110,7 @@ export async function approve(
   });
   if (!hasReport) return;
   const report = await acrossRestart(() =>
-    client.read(`/v1/recoveries/${encodeURIComponent(id)}${WHOLE_REPORTS}`, reportSchema),
+    client.read(`/v1/recoveries/${encodeURIComponent(id)}`, reportSchema),
   );
   if (!isQuiet) printLine('');
   printResult(flags, report, (paint) => renderReport(report, paint));

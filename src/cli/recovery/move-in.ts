@@ -112,12 +112,8 @@ async function rehearse(client: SchedulerClient, flags: RehearsalFlags): Promise
   return process.exitCode === 0 ? await client.view() : null;
 }
 
-/** A scheduler of release 0.7 does not know the key. The hazard still names its revision. */
-function readLargestKey(client: SchedulerClient): Promise<string | null> {
-  return client.read(LARGEST_KEY_PATH, largestKeySchema).then(
-    ({ key }) => key,
-    () => null,
-  );
+async function readLargestKey(client: SchedulerClient): Promise<string | null> {
+  return (await client.read(LARGEST_KEY_PATH, largestKeySchema)).key;
 }
 
 function openHazardsOf({ move }: PublishedView, { accept = [] }: RehearsalFlags): readonly string[] {

@@ -22,7 +22,6 @@ export function previewLines(
   const { hazards = [], warnings = [], untested = [] } = rehearsal.found ?? {};
   const size = formatBytes(rehearsal.sizeBytes);
   const opens = from.some((url) => url.startsWith('https:')) && tls?.wanted !== 'required';
-  const older = proxies.filter(({ streams }) => streams === undefined);
   const labelled = (label: string, texts: readonly string[]): readonly StatusLine[] =>
     texts.map((text, at) => statusLine(at === 0 ? label : null, text));
   return [
@@ -34,10 +33,7 @@ export function previewLines(
     ...labelled('proxies', proxyTexts(move)),
     statusLine('pause', `about ${(rehearsal.pauseMs / SECOND_MS).toFixed(1)}s`),
     ...labelled('suffers', sufferersOf(rehearsal, proxies)),
-    ...labelled('untested', [
-      ...untested,
-      ...older.map(({ address }) => `the proxy on ${address}, because it is of an earlier release`),
-    ]),
+    ...labelled('untested', untested),
     ...labelled('warning', [
       ...warnings,
       ...(opens ? ['the old cluster has TLS, but the new one is open to everyone'] : []),

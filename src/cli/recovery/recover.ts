@@ -16,11 +16,7 @@ import { command, readMessage, sentences } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { SOURCE_CHOICES, type SourceChoice } from '../../protocol/record/recovery.ts';
-import {
-  BOUND_ROUNDING_MS,
-  type RecoveryChoice,
-  type RecoveryOutlook,
-} from '../../protocol/recovery/outlook.ts';
+import type { RecoveryChoice, RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
@@ -154,10 +150,9 @@ const CHOICE_AGE_MS_MAX = 5_000;
  */
 function assertUnchanged(shown: RecoveryChoice, outlook: RecoveryOutlook, passedMs: number): void {
   const { choices } = outlook;
-  const slackMs = CHOICE_AGE_MS_MAX + (unreachableHostsOf(outlook).length > 0 ? BOUND_ROUNDING_MS : 0);
   const boundOf = ({ loss }: RecoveryChoice): number =>
     loss.kind === 'possible' ? (loss.boundMs ?? Infinity) : -Infinity;
-  const limitMs = boundOf(shown) + Math.max(0, passedMs) + slackMs;
+  const limitMs = boundOf(shown) + Math.max(0, passedMs) + CHOICE_AGE_MS_MAX;
   if (choices.some((choice) => choice.keeps === shown.keeps && boundOf(choice) <= limitMs)) return;
   throw new RecoveryCommandError('no-source', 'the choices have changed since they were shown', {
     hint: sentences`Nothing was changed. Run ${command('recover')} again.`,

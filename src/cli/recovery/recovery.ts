@@ -5,7 +5,6 @@ import { printable } from '../../base/printable-text.ts';
 import {
   recoveriesAnswerSchema,
   recoveryReceiptSchema,
-  WHOLE_REPORTS,
   withoutDeletedFiles,
 } from '../../protocol/api/recoveries.ts';
 import { type RecoveryReport, reportSchema } from '../../protocol/record/recovery.ts';
@@ -91,7 +90,7 @@ const usesArchive = (command: Command): boolean => command.getOptionValueSource(
 
 async function readRecoveries(flags: ReadFlags, command: Command): Promise<Recoveries> {
   if (!usesArchive(command))
-    return await (await connect(flags)).read(`/v1/recoveries${WHOLE_REPORTS}`, recoveriesAnswerSchema);
+    return await (await connect(flags)).read('/v1/recoveries', recoveriesAnswerSchema);
   const { openArchiveToRead } = await import('../../runtime/archive/archive-place.ts');
   const { readReports } = await import('../../backup/log/recovery-reports.ts');
   const never = new AbortController().signal;
@@ -117,10 +116,7 @@ function findReport(reports: readonly RecoveryReport[], id: string | undefined):
 async function withKeyNames(report: RecoveryReport, flags: QueryFlags): Promise<RecoveryReport> {
   if (report.lateDisks.every(({ found }) => found === null || found.changes === 0)) return report;
   try {
-    return await (await connect(flags)).read(
-      `/v1/recoveries/${encodeURIComponent(report.id)}${WHOLE_REPORTS}`,
-      reportSchema,
-    );
+    return await (await connect(flags)).read(`/v1/recoveries/${encodeURIComponent(report.id)}`, reportSchema);
   } catch (error) {
     process.stderr.write(`Key names are not shown: ${printable(describeError(error))}\n`);
     return report;

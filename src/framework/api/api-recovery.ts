@@ -2,7 +2,6 @@ import { CodedError, hintOf } from '../../base/errors.ts';
 import { command, sentences } from '../../base/message.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import {
-  inFirstFormat,
   type RecoveriesAnswer,
   type RestorePreview,
   type RestoreQuery,
@@ -25,12 +24,8 @@ export interface RecoverySource extends CommandSource {
 
 export function recoveryRoutes(source: RecoverySource): readonly ApiRoute[] {
   const { view } = source;
-  const reports = async (context: ApiContext): Promise<readonly RecoveryReport[]> => {
-    const whole = (await source.reports()).map((report) =>
-      withoutDeletedFiles(report, view()?.recovery.oldDisks),
-    );
-    return context.req.query('format') === '2' ? whole : whole.map(inFirstFormat);
-  };
+  const reports = async (): Promise<readonly RecoveryReport[]> =>
+    (await source.reports()).map((report) => withoutDeletedFiles(report, view()?.recovery.oldDisks));
   return [
     status(
       '/v1/recoveries',
@@ -38,7 +33,7 @@ export function recoveryRoutes(source: RecoverySource): readonly ApiRoute[] {
       withView(view, async (context, { recovery: { last: _, ...current } }) =>
         json(context, {
           ...current,
-          reports: (await reports(context)).map(withoutKeys),
+          reports: (await reports()).map(withoutKeys),
         } satisfies RecoveriesAnswer),
       ),
     ),
@@ -47,7 +42,7 @@ export function recoveryRoutes(source: RecoverySource): readonly ApiRoute[] {
       'one recovery report, including the names of keys that were found on old disks',
       withView(view, async (context) => {
         const id = context.req.param('id') ?? '';
-        const report = (await reports(context)).find((one) => one.id === id);
+        const report = (await reports()).find((one) => one.id === id);
         return report === undefined
           ? problem(
               context,

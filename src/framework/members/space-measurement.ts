@@ -1,4 +1,4 @@
-import { type PrefixReport, protocolOf } from '../../protocol/orders.ts';
+import type { PrefixReport } from '../../protocol/orders.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { Decision } from '../../reconcile/decision.ts';
@@ -33,11 +33,7 @@ export async function measureSpace(
 
 function measuringSeat({ seats }: ClusterRecord, { members }: Decision): Seat | undefined {
   const able = votersToRead(members).filter(
-    ({ status }) =>
-      status !== null &&
-      status.busy === null &&
-      !status.isPausing &&
-      status.protocol >= protocolOf('measure-space'),
+    ({ status }) => status !== null && status.busy === null && !status.isPausing,
   );
   return able
     .map((member) => seats.find(({ id, lost }) => id === member.seat && lost === null))

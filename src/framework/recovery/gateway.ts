@@ -5,7 +5,6 @@ import {
   type GatewayFile,
   gatewayCallSchema,
   gatewayFileSchema,
-  PAGE_KEYS,
 } from '../../backup/store/gateway-wire.ts';
 import { type ArchiveStore, type ListedObject, partsOf } from '../../backup/store/store-port.ts';
 import { jsonOf } from '../../base/body.ts';
@@ -111,11 +110,10 @@ async function pageOf(
   store: ArchiveStore,
   { prefix, after, count }: GatewayCall & { kind: 'list' },
   signal: AbortSignal,
-): Promise<readonly (string | ListedObject)[]> {
-  const page: (string | ListedObject)[] = [];
-  const expected = count ?? PAGE_KEYS;
-  for await (const object of store.list(prefix, { after: after ?? '', expected, signal })) {
-    if (page.push(count === undefined ? object.key : object) === expected) break;
+): Promise<readonly ListedObject[]> {
+  const page: ListedObject[] = [];
+  for await (const object of store.list(prefix, { after: after ?? '', expected: count, signal })) {
+    if (page.push(object) === count) break;
   }
   return page;
 }

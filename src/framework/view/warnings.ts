@@ -2,10 +2,11 @@ import { archiveWarningsOf } from '../../archiving/archive-warnings.ts';
 import { formatWarningsOf } from '../../assessment/format-warnings.ts';
 import { type Finding, kindOf } from '../../assessment/problems.ts';
 import { DAY_MS, formatAge } from '../../base/duration.ts';
-import { command, option, optionName, sentences } from '../../base/message.ts';
+import { command, option, sentences } from '../../base/message.ts';
 import type { PublishedMember } from '../../protocol/api/view.ts';
 import { readPin } from '../../protocol/artifact-pin.ts';
 import { refusalOf } from '../../protocol/etcd-versions.ts';
+import { isBeforeLastRelease, LAST_RELEASE } from '../../protocol/last-release.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { isSurplus, updateCommandOf } from '../../reconcile/pass.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
@@ -41,6 +42,7 @@ export function warningsOf(
     ...diskSpaceWarningsOf(members, record?.seats ?? []),
     ...memoryKillWarningsOf(snapshot),
     ...unusedFlagsOf(snapshot),
+    ...olderSupervisorsOf(snapshot),
     ...clockWarningsOf(snapshot),
     ...quotaWarningsOf(members, snapshot.uncompactedMs),
     ...defectiveMembersOf(members),
@@ -80,11 +82,21 @@ function unusedFlagsOf({ record, decision }: SchedulerSnapshot): readonly Findin
   if (record === null) return [];
   return record.seats.flatMap(({ id, slot, pinned }) => {
     const status = decision?.members.find(({ seat }) => seat === id)?.status;
-    if (pinned.etcd.flags === undefined || status == null || status.flagProblem === null) return [];
-    const why =
-      status.flagProblem ??
-      sentences`its supervisor is too old for ${optionName('--etcd-flags')}; run ${updateCommandOf(record)}`;
-    return [{ code: 'flag-not-used', message: sentences`${slot}: ${why}`, slot }];
+    if (pinned.etcd.flags === undefined || status?.flagProblem == null) return [];
+    return [{ code: 'flag-not-used', message: `${slot}: ${status.flagProblem}`, slot }];
+  });
+}
+
+function olderSupervisorsOf({ record, decision }: SchedulerSnapshot): readonly Finding[] {
+  if (record === null || decision === null) return [];
+  return decision.members.flatMap(({ status }) => {
+    if (status === null || !isBeforeLastRelease(status.build)) return [];
+
+    const { slot, build } = status;
+    const problem = `the supervisor of ${slot} is ${build}, and this scheduler supports only ${LAST_RELEASE} and later`;
+    return [
+      { code: 'older-supervisor', message: sentences`${problem}; run ${updateCommandOf(record)}`, slot },
+    ];
   });
 }
 

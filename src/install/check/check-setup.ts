@@ -22,7 +22,7 @@ import { judgeMaster, judgePermissions, readMesos } from './check-master.ts';
 import { checkOldCluster } from './check-old-cluster.ts';
 import { judgeRoom } from './check-room.ts';
 import { checkPlace, judgeState, readRecord } from './check-storage.ts';
-import { checkQuota, type Installed, judgeMoves } from './check-update.ts';
+import { checkQuota, checkReleases, type Installed, judgeMoves } from './check-update.ts';
 
 /** For each topic, and they are observed at once. Single requests have shorter limits, with clearer errors. */
 const TOPIC_MS_MAX = 40_000;
@@ -89,6 +89,11 @@ export async function checkSetup(
     about('agents', option('--placement'), mesos.then(judgeRoom, unseen)),
     about('agents', option('--placement'), installed.then(judgeMoves)),
     about('state', stateOptions, state),
+    about(
+      'state',
+      'the members',
+      installed.then((found) => checkReleases(options, found, clock)),
+    ),
     about('archive', option('--archive'), place('archive')),
     about('copy', option('--archive-copy'), place('copy')),
     // A location that cannot be read has its own line.

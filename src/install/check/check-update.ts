@@ -6,11 +6,12 @@ import { agentOffersOf } from '../../framework/placement/agent-offers.ts';
 import type { Match } from '../../framework/placement/match-offers.ts';
 import { atLeast, largestAmount } from '../../framework/placement/resources.ts';
 import type { Offer } from '../../mesos/wire.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
 import { formatSize } from '../../protocol/options/option-kinds.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
-import { type Database, isLowered, objectionToQuota } from '../../reconcile/updates/quotas.ts';
+import { isLowered, objectionToQuota } from '../../reconcile/updates/quotas.ts';
 import { differenceOf } from '../../reconcile/updates/update-target.ts';
 import { optionsOn } from '../../reconcile/versions/seat-options.ts';
 import { createSchedulerClient, SchedulerClientError } from '../../runtime/http/scheduler-client.ts';
@@ -18,6 +19,7 @@ import { schedulerUrlOf } from '../setup/command-defaults.ts';
 import { type Judged, judged } from './check-line.ts';
 import type { SeenMesos } from './check-master.ts';
 import { describeRejections, offersOf, placeSlots } from './check-room.ts';
+import { askSupervisors, isRescue, objectToOlderMembers } from './older-members.ts';
 
 /* Judges the way from the cluster of today to the options (rule H13). */
 
@@ -38,7 +40,7 @@ export async function checkQuota(
   const stored = seats.map(({ pinned }) => pinned.etcd);
   if (seats.length === 0 || (installed.record !== null && !isLowered(stored, quotaBytes))) return [];
 
-  const databases = await readDatabases(options, clock);
+  const databases = (await readView(options, clock))?.members ?? [];
   if (databases.length > 0 && !isLowered(databases, quotaBytes)) return [];
 
   const objection = objectionToQuota(databases, quotaBytes);
@@ -55,14 +57,30 @@ export async function checkQuota(
   ];
 }
 
-async function readDatabases(options: SchedulerOptions, clock: Clock): Promise<readonly Database[]> {
+/** Says whether `start` would refuse the members' release. */
+export async function checkReleases(
+  options: SchedulerOptions,
+  installed: Installed,
+  clock: Clock,
+): Promise<readonly Judged[]> {
+  if (seatsIn(installed).length === 0) return [];
+
+  const [asked, view] = await Promise.all([askSupervisors(options, clock), readView(options, clock)]);
+  const objection = objectToOlderMembers(asked, view);
+  if (objection === null) return [];
+
+  if (!isRescue(options)) return [judged('failed', objection.problem, objection.advice)];
+  return [judged('warning', objection.problem, 'Update the members as soon as the cluster serves.')];
+}
+
+async function readView(options: SchedulerOptions, clock: Clock): Promise<PublishedView | null> {
   // The view needs no token, and over HTTP no trust either.
   const url = (await schedulerUrlOf(options, clock)).replace(/^https:/, 'http:');
   try {
-    const { framework, members } = await createSchedulerClient(url).view();
-    return framework.name === options.frameworkName ? members : [];
+    const view = await createSchedulerClient(url).view();
+    return view.framework.name === options.frameworkName ? view : null;
   } catch (error) {
-    if (error instanceof SchedulerClientError) return [];
+    if (error instanceof SchedulerClientError) return null;
     throw error;
   }
 }

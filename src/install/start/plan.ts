@@ -4,7 +4,6 @@ import type { NamedFiles } from '../../protocol/api/named-files.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { forbiddenChanges, oneStartFlagsOf } from '../../protocol/options/option-groups.ts';
 import { type OptionKey, optionSpec } from '../../protocol/options/options.ts';
-import { WATCHING } from '../../protocol/released-sentences.ts';
 import { objectionToQuota } from '../../reconcile/updates/quotas.ts';
 import { EXIT } from '../../runtime/exit-code.ts';
 import { SetupError } from '../setup/setup.ts';
@@ -336,9 +335,8 @@ export function differencesOf(
   return differences;
 }
 
-/** Release 0.6 has this code also while it only watches. */
 export const livingWriterIn = ({ blocked }: PublishedView): string | undefined =>
-  blocked.find(({ code, message }) => code === 'archive-in-use' && !message.startsWith(WATCHING))?.message;
+  blocked.find(({ code }) => code === 'archive-in-use')?.message;
 
 function restartReasons({ wanted, service, sighting }: Observation): readonly Difference[] {
   if (sighting.state === 'silent') return [];

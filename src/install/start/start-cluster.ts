@@ -3,6 +3,7 @@ import { describeError, hintOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { OPTIONS_FILE } from '../../protocol/options/directory-options.ts';
 import { oneStartFlagsOf } from '../../protocol/options/option-groups.ts';
+import { isRescue } from '../check/older-members.ts';
 import { proxyFolderOf } from '../setup/command-defaults.ts';
 import type { PlatformName } from '../setup/platform-name.ts';
 import { type Setup, SetupError } from '../setup/setup.ts';
@@ -15,6 +16,7 @@ import { openMarathon } from './marathon.ts';
 import { generateLostKey } from './new-key.ts';
 import { nextSteps } from './next-steps.ts';
 import { observe, wantedBy } from './observe.ts';
+import { refuseOlderMembers } from './older-members-check.ts';
 import { bringsNewCa, isEstablished, type Plan, planScheduler } from './plan.ts';
 import type { Answer, Platform } from './platform.ts';
 import { say } from './programs.ts';
@@ -107,6 +109,7 @@ async function planCluster({ cluster, platform, request, waiter }: Context): Pro
   }
 
   const plan = unlessRefused(planScheduler(seen, request));
+  if (!isRescue(first.options)) await refuseOlderMembers(seen, waiter);
   if (bringsNewCa(seen, plan)) await checkNewCa(first, platformName, waiter);
 
   const proxy: ProxyRequest = { ...request, folder: cluster.proxyFolder, scheduler: 'pending' };

@@ -1,9 +1,6 @@
-import path from 'node:path';
 import { BUILD } from '../../base/build.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
-import { ADMIN_TOKEN_FILE } from '../../protocol/options/directory-options.ts';
 import { lossOf } from '../../runtime/dcos/update-check.ts';
-import { readTextFile } from '../../runtime/machine/text-file.ts';
 import { SetupError } from '../setup/setup.ts';
 import { carryOut } from './carry-out.ts';
 import { describeDifferences } from './differences.ts';
@@ -43,7 +40,6 @@ export async function startScheduler(
   const onAnswer = async (answer: Answer): Promise<void> => {
     const refusal = uncopiedFiles(wanted, service, answer);
     if (refusal !== null) throw refusal;
-    if (plan.withdraw.length > 0) await assertKnowsToken(platform, seen, answer);
     if (answer.view.mesos.subscribed) await apply(pending.splice(0), waiter);
   };
   const waiting = {
@@ -74,25 +70,6 @@ export async function startScheduler(
     say(service.copyLines.join('\n'));
   }
   return answer;
-}
-
-/** A scheduler of release 0.6 neither checks its order key nor shows its files. */
-async function assertKnowsToken(
-  platform: Platform,
-  { wanted, service }: Observation,
-  { view }: Answer,
-): Promise<void> {
-  if (view.scheduler.files !== undefined) return;
-
-  const token = await readTextFile(path.join(wanted.directory, ADMIN_TOKEN_FILE));
-  if ((await platform.accepts(token.trim())) !== false) return;
-  throw new SetupError(
-    'files-differ',
-    `the new scheduler does not accept the directory’s ${ADMIN_TOKEN_FILE}`,
-    {
-      hint: ['It may have found the files of another cluster.', ...(service.copyLines ?? [])].join('\n'),
-    },
-  );
 }
 
 async function confirmLoss(view: PublishedView, { mayGoOn }: SchedulerRequest): Promise<void> {

@@ -234,10 +234,7 @@ async function inspectFiles(
 
   const hashes = Object.fromEntries(readInPlace.map(({ name, textHash }) => [name, textHash]));
   const old = await readReceipt(home);
-  // Release 0.8 has stored the hash of the bytes.
-  const edited = readInPlace.filter(
-    ({ name, hash, textHash }) => ![hash, textHash].includes(old?.hashes[name] ?? hash),
-  );
+  const edited = readInPlace.filter(({ name, textHash }) => (old?.hashes[name] ?? textHash) !== textHash);
   const receipt: Receipt = {
     copies: { ...old?.copies, ...filesIn(installed).copies, ...named.copies },
     locations,

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { MINUTE_MS } from '../../base/duration.ts';
 import { lineOf } from '../../base/shell-quote.ts';
-import { adviceForRevoked, certificateProblemIn, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import { adviceForRevoked, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
 import { reportsPassedOverEpoch } from '../../protocol/released-sentences.ts';
 import { clientAddressesOf } from '../../runtime/proxy/client-addresses.ts';
 import { savedViewPathOf } from '../../runtime/proxy/proxy-files.ts';
@@ -41,7 +41,7 @@ export async function awaitRead(
 
   for (; ; await clock.sleep(POLL_MS)) {
     const status = await statusOf(service, waiter);
-    const revoked = (status && certificateProblemIn(status)?.revoked) ?? null;
+    const revoked = status?.tls?.problem?.revoked ?? null;
     const troubles = status === null ? [] : troublesIn(status);
     if (revoked === null) {
       revokedAtMs = null;
@@ -119,7 +119,7 @@ function troublesIn({ sources, members, warnings }: ProxyStatus): readonly strin
 /** The scheduler answers, and gives the proxy no certificate, as with a token of another role or a revoked name. */
 function isTurnedAway(status: ProxyStatus | null): boolean {
   if (status?.tls === undefined || status.tls.allowsPlain) return false;
-  const problem = certificateProblemIn(status);
+  const problem = status.tls.problem ?? null;
   if (problem?.revoked != null) return true;
 
   const getsNone = status.tls.certificate === null || problem !== null;

@@ -1,5 +1,6 @@
-import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import { createHmac, randomBytes } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
+import { isSame } from '../../protocol/api/api-trust.ts';
 
 /*
  * An agent and its master prove to each other that they know one secret. Neither sends it, because any user can listen
@@ -26,8 +27,5 @@ export function proofOf(side: Side, { secret, challenge, nonce }: LinkHandshake)
 }
 
 export function hasProofOf(side: Side, handshake: LinkHandshake, headers: IncomingHttpHeaders): boolean {
-  const given = Buffer.from(String(headers[PROOF_HEADER]));
-  const expected = Buffer.from(proofOf(side, handshake));
-
-  return given.length === expected.length && timingSafeEqual(given, expected);
+  return isSame(String(headers[PROOF_HEADER]), proofOf(side, handshake));
 }

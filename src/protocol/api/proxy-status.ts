@@ -1,6 +1,5 @@
 import * as z from 'zod';
 import { quote } from '../../base/shell-quote.ts';
-import { findRevokedProxies, NOT_CERTIFIED } from '../released-sentences.ts';
 
 /* Defines the response to the proxy's `GET /v1/status`. Clients ignore unknown fields. */
 
@@ -106,19 +105,6 @@ export const proxyStatusSchema = z.object({
   warnings: z.array(z.string()),
 });
 export type ProxyStatus = z.infer<typeof proxyStatusSchema>;
-
-/** Returns `null` unless the proxy's last request for a certificate has failed. */
-export function certificateProblemIn({
-  tls,
-  warnings,
-}: Pick<ProxyStatus, 'tls' | 'warnings'>): CertificateProblem | null {
-  if (tls?.problem?.revoked != null) return tls.problem;
-
-  // A proxy or a scheduler up to release 0.7 says this only in words.
-  const warning = warnings.find((text) => text.startsWith(NOT_CERTIFIED));
-  if (warning === undefined) return tls?.problem ?? null;
-  return { revoked: findRevokedProxies(warning) ?? null };
-}
 
 export function adviceForRevoked(name: string): readonly string[] {
   return [

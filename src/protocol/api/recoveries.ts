@@ -94,17 +94,6 @@ export const recoveriesAnswerSchema = recoveryViewSchema
   .extend({ reports: z.array(reportSchema) });
 export type RecoveriesAnswer = z.infer<typeof recoveriesAnswerSchema>;
 
-/** The query that asks `/v1/recoveries` for the fields which {@link inFirstFormat} leaves out. */
-export const WHOLE_REPORTS = '?format=2';
-
-/** The previous release's commands reject a report that has a field they do not know. */
-export function inFirstFormat(report: RecoveryReport): RecoveryReport {
-  const lateDisks = report.lateDisks.map(({ quorumAtMs: _, ...disk }) => disk);
-  if (report.result === null) return { ...report, lateDisks };
-  const { estimateMs: _, ...result } = report.result;
-  return { ...report, result, lateDisks };
-}
-
 /** Empties the path of each snapshot file that may be gone. It lasts only while no member uses its volume. */
 export function withoutDeletedFiles(
   report: RecoveryReport,

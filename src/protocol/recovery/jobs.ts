@@ -219,9 +219,9 @@ export const recoveryStatusSchema = z.object({
    * current data count. A read that a quorum rejected as unauthenticated also counts as successful.
    */
   quorumAgeMs: z.number().min(0).nullable(),
-  /** The latest etcd minor version whose data this supervisor can read. If absent, that is 3.6. */
+  /** The latest etcd minor version whose data this supervisor can read. */
   newestMinor: z.number().int().optional(),
-  /** The latest format of the archive that this supervisor can read. If absent, that is 1. */
+  /** The latest format of the archive that this supervisor can read. */
   archiveFormat: z.number().int().optional(),
   /** Whether this supervisor knows the argument `stopped` of `start-draft`. */
   canStayStopped: z.boolean().optional(),

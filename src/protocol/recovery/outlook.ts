@@ -16,9 +16,6 @@ import { estimateSchema, lossSchema, SOURCE_CHOICES, seatlessVoterSchema } from 
 const FATES = ['present', 'broken', 'silent', 'unreachable', 'ended', 'gone'] as const;
 export type Fate = (typeof FATES)[number];
 
-/** A loss bound that is still growing is shown rounded up to a multiple of this. */
-export const BOUND_ROUNDING_MS = 60_000;
-
 /** Describes an outage for operators: the state of the cluster, and which recoveries are possible. */
 export const outlookSchema = z.object({
   /** Identifies the outage, so that an operator's approval cannot apply to a later one. */

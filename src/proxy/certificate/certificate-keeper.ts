@@ -6,9 +6,10 @@ import { describeError, hasCode } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { type Trust, trustSchema } from '../../protocol/api/api-trust.ts';
 import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
-import { NOT_CERTIFIED } from '../../protocol/released-sentences.ts';
 import type { Protocol } from '../gateway/member-socket.ts';
 import { ProxyError, RevokedError } from '../proxy-error.ts';
+
+const NOT_CERTIFIED = 'cannot get or renew the certificate';
 
 const ownCertificateSchema = z.object({
   key: z.string(),

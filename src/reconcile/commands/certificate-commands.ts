@@ -2,7 +2,6 @@ import { command, joinMessages, type Message, option, sentences } from '../../ba
 import { SINGLE_TOKEN_NAME } from '../../protocol/api/api-tokens.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { ArchivedTls, TlsRecord } from '../../protocol/record/tls-record.ts';
-import { describeRevokedProxies } from '../../protocol/released-sentences.ts';
 import {
   CLIENTS_MAX,
   clientCountOf,
@@ -76,7 +75,7 @@ function issue(
   const shared =
     entry.kind === 'proxy' ? issued.find((one) => one.kind === 'proxy' && one.name === name) : undefined;
   if (shared !== undefined && isBarred(shared)) {
-    return { answer: refused(describeRevokedProxies(name), howToLetBackIn(name)) };
+    return { answer: refused(`the proxies of ${name} were revoked`, howToLetBackIn(name)) };
   }
   // An abandoned authority may return with a corrected chain, and what it has signed is then valid again.
   const signers = [...authorities.map(({ id }) => id), ...abandoned];

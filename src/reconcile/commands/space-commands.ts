@@ -14,7 +14,7 @@ import {
 import { isInService } from '../in-service.ts';
 import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import { alarmsOf, leaderLast, type Membership, memberOf } from '../members/membership.ts';
-import { type DraftSeat, objectionToOrder, type Pass } from '../pass.ts';
+import type { DraftSeat, Pass } from '../pass.ts';
 import { WAYS_OUT } from '../seats/last-writes.ts';
 import { BY_SCHEDULER, newRound } from '../space/rounds.ts';
 import { NO_SPACE_WORK, retryRelief } from '../space/space.ts';
@@ -97,11 +97,6 @@ function defragment(
     }
   }
   for (const seat of seats) {
-    const objection = objectionToOrder(pass, seat, 'defragment');
-    if (objection !== null)
-      return reject(objection, 'The supervisors of all selected members must support defragmentation.');
-  }
-  for (const seat of seats) {
     const risk = force ? null : riskToQuorum(pass, membership, seat);
     if (risk !== null) return reject(sentences`${seat.slot}: ${risk}`, FORCE_HINT);
   }
@@ -144,8 +139,6 @@ function disarm(pass: Pass, membership: Membership | null, { alarm, by }: Disarm
   if (space?.disarm?.alarm === alarm) {
     return already(`the ${alarm} alarm is being disarmed, as requested by ${space.disarm.by}`);
   }
-  const objection = objectionToOrder(pass, membership.contact.seat, 'disarm');
-  if (objection !== null) return reject(objection);
   pass.record.space = { ...(space ?? NO_SPACE_WORK), disarm: { alarm, by, waitedMs: 0 } };
   return done(`${alarm} is disarmed`);
 }

@@ -41,7 +41,7 @@ export function refusalOfDrill(
     const why = 'no backup has been verified since this scheduler became active';
     return { why, hint: sentences`Run ${command('backup now')}, which takes a backup and verifies it.` };
   }
-  return record.seats.map((seat) => inability(pass, name, seat)).find((found) => found !== null) ?? null;
+  return record.seats.map((seat) => inability(name, seat)).find((found) => found !== null) ?? null;
 }
 
 /** Returns why the cluster is in no state to lose a member, or `null` if it is healthy and at rest. */
@@ -95,17 +95,13 @@ export function refusalOfVictim(
   const isLeader = memberOf(membership, seat)?.id === membership.leaderId;
   if (name === 'kill-leader' && !isLeader) return { why: `${seat.slot} is not the leader`, hint };
   if (name === 'kill-follower' && isLeader) return { why: `${seat.slot} is the leader`, hint };
-  return inability(pass, name, seat);
+  return inability(name, seat);
 }
 
-function inability(pass: Pass, name: LiveDrillName, seat: DraftSeat): Refusal | null {
-  if (name === 'replace-member') return null;
+function inability(name: LiveDrillName, seat: DraftSeat): Refusal | null {
   if (name === 'kill-supervisor' && seat.storage === 'sandbox') {
     const why = `${seat.slot} keeps its data in the task sandbox, and would lose it`;
     return { why, hint: `Run the drill replace-member, ${ON_A_COPY}.` };
   }
-  const status = freshStatus(pass, seat);
-  if (status === null || status.canCrash === true) return null;
-  const why = `the supervisor of ${seat.slot} (build ${status.build}) is too old for this drill`;
-  return { why, hint: sentences`Upgrade the supervisors with ${command('update start')}, ${ON_A_COPY}.` };
+  return null;
 }

@@ -1,6 +1,5 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { KvHashAt, MemberStatus } from '../../protocol/member-status.ts';
-import { protocolOf } from '../../protocol/orders.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { isCorrupt } from '../losses.ts';
 import { type Facts, freshStatus, viewOf } from '../pass.ts';
@@ -96,7 +95,7 @@ export function questionOf(facts: Facts): Question {
   const { seats, space, epoch } = facts.record;
   const members = seats.flatMap((seat) => {
     const status = freshStatus(facts, seat);
-    const canAnswer = status !== null && status.protocol >= protocolOf('hash-kv') && !isCorrupt(seat);
+    const canAnswer = status !== null && !isCorrupt(seat);
     return canAnswer ? [{ seat, status, process: processOf(status) }] : [];
   });
   const running = members.filter(

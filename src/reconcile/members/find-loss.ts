@@ -1,11 +1,11 @@
 import { excerpt } from '../../base/printable-text.ts';
+import { isBeforeLastRelease } from '../../protocol/last-release.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { TaskEnd } from '../../protocol/record/seat.ts';
 import type { Loss } from '../losses.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf } from '../pass.ts';
 import { hasUnstartedDraft, showsEarlierEpoch } from './drafts.ts';
 import { whyHostFails } from './failing-launches.ts';
-import { dataProblemOf } from './membership.ts';
 import { hasTimedOut } from './timeouts.ts';
 
 /**
@@ -44,7 +44,9 @@ function dataLoss(pass: Pass, seat: DraftSeat): Loss | null {
   if (status === null || seat.data === null) return null;
   // Problems with the data of an earlier epoch do not matter if the volume is about to get new data.
   if (hasUnstartedDraft(pass, status) || (!seat.data.started && showsEarlierEpoch(seat, status))) return null;
-  const problem = dataProblemOf(status);
+  const problem = status.dataProblem;
+  // Only a supported release is trusted to tell damage from a file that it does not know.
+  if (problem === 'corrupt' && isBeforeLastRelease(status.build)) return null;
   if (problem !== null) {
     const cause = problem === 'data-foreign' ? 'foreign-data' : 'data';
     const message = status.problem ?? `volume problem: ${problem}`;

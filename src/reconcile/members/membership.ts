@@ -102,7 +102,7 @@ function isIntact({ record }: Pass, { seat, probe, status }: Witness, verdict: V
     (seat.id in refused && trusted === undefined) ||
     probe.alarms.some(({ alarm, memberId }) => alarm === 'CORRUPT' && memberId === probe.memberId);
   return (
-    !isCorrupt(seat) && (!isAccused || verdict?.sound.has(seat.id) === true) && dataProblemOf(status) === null
+    !isCorrupt(seat) && (!isAccused || verdict?.sound.has(seat.id) === true) && status.dataProblem === null
   );
 }
 
@@ -111,14 +111,6 @@ export function alarmsOf({ contact }: Membership, name: 'NOSPACE' | 'CORRUPT'): 
   return contact.probe.alarms.filter(
     ({ alarm, memberId }) => alarm === name && !isMoveAlarm(memberId) && !isUninstallAlarm(memberId),
   );
-}
-
-/**
- * Returns the data problem that the supervisor reports, but ignores `corrupt` while etcd is running. Supervisors from
- * the previous release mistake the files that etcd creates during startup for corruption.
- */
-export function dataProblemOf({ dataProblem, phase }: MemberStatus): MemberStatus['dataProblem'] {
-  return dataProblem === 'corrupt' && phase === 'running' ? null : dataProblem;
 }
 
 /** Whether the scheduler is stopping the member. Such a member counts as unhealthy even if it still responds. */

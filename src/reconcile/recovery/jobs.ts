@@ -21,7 +21,7 @@ export function runJob<J extends Job>(pass: Pass, seat: DraftSeat, id: string, j
   const status = liveStatus(pass, seat);
   if (status === null)
     return { state: 'absent', problem: `${nameOf(seat)}: its supervisor is not responding` };
-  if (status.recovery === undefined || isTooOldForRecovery(pass, status, seat))
+  if (status.recovery === undefined || isTooOldForRecovery(pass, status))
     return { state: 'stalled', problem: String(replaceSupervisor(pass, seat)) };
   const known = status.recovery.job?.id === id ? status.recovery.job : null;
   if (known?.state === 'done' && known.result?.kind === job.kind) {

@@ -167,7 +167,7 @@ export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly Memb
     attempt,
     token,
     members,
-    ...firstIndexOf(pass, file, seats),
+    ...firstIndexOf(pass, file),
   } as const;
   const founders: Founder[] = [];
   let isSpoiled = seats.length < recovery.founders.length || !isRaisedEnough(pass, recovery, file);
@@ -227,15 +227,11 @@ function blame({ record }: Pass, recovery: Recovery, seats: readonly string[]): 
 /**
  * An etcd token contains the Raft index of its login. A member that has not reached that index lets the request wait
  * instead of rejecting the token, so the client never logs in again. With authentication, the new log therefore begins
- * after the old one, unless a founder's supervisor is too old for that.
+ * after the old one.
  */
-function firstIndexOf(pass: Pass, file: DataFile, seats: readonly DraftSeat[]): { firstIndex?: number } {
+function firstIndexOf(pass: Pass, file: DataFile): { firstIndex?: number } {
   const firstIndex = nextEpochOf(pass) * EPOCH_INDEXES;
-  const isPossible =
-    Number.isSafeInteger(firstIndex + EPOCH_INDEXES) &&
-    seats
-      .map((seat) => liveStatus(pass, seat))
-      .every((status) => status === null || status.login !== undefined);
+  const isPossible = Number.isSafeInteger(firstIndex + EPOCH_INDEXES);
   return isPossible && (file.authentication || pass.record.authentication) ? { firstIndex } : {};
 }
 

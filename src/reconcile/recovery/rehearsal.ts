@@ -7,7 +7,7 @@ import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { type DataFile, TRIAL_SERVES } from '../../protocol/recovery/jobs.ts';
 import { ETCD_TIMEOUT_MS } from '../../protocol/serving.ts';
-import { type DraftSeat, type Facts, nameOf, type Pass } from '../pass.ts';
+import type { Facts, Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { type StepOutcome, stalled } from '../recovery-kinds.ts';
 import { liveStatus } from './fates.ts';
@@ -22,21 +22,17 @@ import { cancelled, recovering } from './situation.ts';
 
 /** What a cut-over takes beyond its rehearsal: the hold, the quiet and the fence. */
 const FIXED_MS = 2_100;
-/** Stands in for the time of a trial that supervisors cannot run. */
-const START_BYTES_PER_MS = 100_000;
 const PROXIES_MS_MAX = 20_000;
 
 export function runTrial(pass: Pass, recovery: Recovery): StepOutcome {
-  const { move, seats } = pass.record;
+  const { move } = pass.record;
   const { file } = recovery;
   assert(move?.survey !== undefined && file !== null, 'a trial follows the survey and the build');
   const objection = objectionToData(pass, recovery, file);
   if (objection !== null) return cancelled(objection);
-  const older = seats.filter((seat) => isOlder(pass, seat));
-  const pending =
-    older.length > 0 ? null : (awaitMembers(pass, recovery, file) ?? awaitProxies(pass, recovery));
+  const pending = awaitMembers(pass, recovery, file) ?? awaitProxies(pass, recovery);
   if (pending !== null) return pending;
-  move.rehearsal = resultOf(pass, { recovery, file, survey: move.survey, older });
+  move.rehearsal = resultOf(pass, { recovery, file, survey: move.survey });
   pass.record.recovery = null;
   return recovering('the rehearsal has ended');
 }
@@ -48,11 +44,6 @@ export function objectionToData({ record, spec }: Pass, { founders }: Recovery, 
   if (file.authentication && record.tls === undefined && spec.hasPassword !== true)
     return 'the data has authentication, so the new cluster needs TLS or --etcd-password-file';
   return null;
-}
-
-function isOlder(pass: Pass, seat: DraftSeat): boolean {
-  const status = liveStatus(pass, seat);
-  return status !== null && status.recovery?.runsTrials !== true;
 }
 
 function awaitMembers(pass: Pass, recovery: Recovery, { sha256, sizeBytes }: DataFile): StepOutcome | null {
@@ -97,18 +88,15 @@ interface Trial {
   readonly recovery: Recovery;
   readonly file: DataFile;
   readonly survey: OldSurvey;
-  /** The seats whose supervisors cannot run a trial. If there are any, none has run. */
-  readonly older: readonly DraftSeat[];
 }
 
 function resultOf(pass: Pass, trial: Trial): Rehearsal {
   const { record, seen, spec } = pass;
-  const { recovery, file, survey, older } = trial;
+  const { recovery, file, survey } = trial;
   const { sizeBytes, origin } = file;
   const surveyMs = recovery.times.find(({ step }) => step === 'compare')?.tookMs ?? 0;
-  const trialMs = older.length > 0 ? sizeBytes / START_BYTES_PER_MS : -recovery.waitedMs;
   // In a cut-over the old members hash while the new ones build.
-  const pauseMs = FIXED_MS + Math.max(survey.tookMs, tookMsOf(pass, recovery) - surveyMs + trialMs);
+  const pauseMs = FIXED_MS + Math.max(survey.tookMs, tookMsOf(pass, recovery) - surveyMs - recovery.waitedMs);
   return {
     id: recovery.id,
     atMs: seen.wallMs,
@@ -120,7 +108,7 @@ function resultOf(pass: Pass, trial: Trial): Rehearsal {
     found: {
       setup: setupDigestOf(record),
       authRevision: file.authentication ? (origin?.authRevision ?? null) : null,
-      hasRun: older.length === 0,
+      hasRun: true,
       isCompacted: origin?.compactRevision !== '0',
       largestBytes: origin?.largestBytes,
       requestBytesMax: requestBytesMaxOf(spec.etcd),
@@ -135,10 +123,7 @@ function resultOf(pass: Pass, trial: Trial): Rehearsal {
   };
 }
 
-export function untestedOf(
-  { survey, older }: Pick<Trial, 'survey' | 'older'>,
-  seats: readonly Seat[],
-): string[] {
+export function untestedOf({ survey }: Pick<Trial, 'survey'>, seats: readonly Seat[]): string[] {
   const untested = [
     'the old members’ flags, such as --max-request-bytes, --max-txn-ops and --auto-compaction-retention. Compare them with --etcd-flags and our options',
   ];
@@ -146,10 +131,6 @@ export function untestedOf(
     untested.push('hidden keys of the v2 API, whose names begin with _. They are not moved');
   if (seats.some(({ wal }) => wal !== null))
     untested.push('the volumes of --wal-disk, because a rehearsal keeps the log on the data volume');
-  if (older.length > 0)
-    untested.push(
-      `the new cluster itself, because the supervisor of ${older.map(nameOf).join(', ')} is of an earlier release`,
-    );
   return untested;
 }
 

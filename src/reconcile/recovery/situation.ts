@@ -1,5 +1,5 @@
 import { command, type Message, messageFields, sentences } from '../../base/message.ts';
-import { BOUND_ROUNDING_MS, type RecoveryChoice, type Situation } from '../../protocol/recovery/outlook.ts';
+import type { Situation } from '../../protocol/recovery/outlook.ts';
 import { seatlessAtLarge } from '../cluster/voters.ts';
 import { contradictionOf } from '../members/staleness.ts';
 import { isLaunching } from '../members/timeouts.ts';
@@ -10,7 +10,6 @@ import { lacksAuthority, needsNewAuthority } from '../tls/archived-state.ts';
 import { listSlotsNotFound, type MemberFate } from './fates.ts';
 import { mayBeApproved } from './lost-quorum.ts';
 import { candidatesOf } from './new-seats.ts';
-import { stoppedAtMsOf } from './stops.ts';
 import { choicesOf, knownRevisionOf } from './write-loss.ts';
 
 /** `next` means that the recovery has moved to another step or attempt. */
@@ -29,19 +28,6 @@ const LAUNCHING = {
 function mayBeStarting(pass: Pass, seat: DraftSeat): boolean {
   const reported = evidenceOf(pass, seat.task);
   return isLaunching(pass, seat) && !(reported?.kind === 'alive' && reported.healthy === true);
-}
-
-/**
- * Rounds a long bound that is still growing up to whole minutes. The previous release's `recover` gives up if the bound
- * changes while it asks.
- */
-function steadied(pass: Pass, choice: RecoveryChoice): RecoveryChoice {
-  const boundMs = choice.loss.kind === 'possible' ? (choice.loss.boundMs ?? 0) : 0;
-  if (boundMs <= BOUND_ROUNDING_MS || stoppedAtMsOf(pass) !== null) return choice;
-  return {
-    ...choice,
-    loss: { kind: 'possible', boundMs: Math.ceil(boundMs / BOUND_ROUNDING_MS) * BOUND_ROUNDING_MS },
-  };
 }
 
 /** Whether the recovered data would open the cluster to everyone, although no operator has allowed that. */
@@ -104,6 +90,6 @@ export function publishSituation(
     })),
     ...(seatless.length > 0 ? { seatless } : {}),
     ...(notFound.length > 0 ? { notFound } : {}),
-    choices: choicesOf(pass, fates).map((choice) => steadied(pass, choice)),
+    choices: choicesOf(pass, fates),
   };
 }

@@ -171,7 +171,7 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
 /** With a separate WAL volume, `data-missing` may mean that only the log is gone. The database is then usable. */
 function mayHoldData(pass: Pass, { seat, hasDisk, isElsewhere, fate, status }: MemberFate): boolean {
   // An older supervisor cannot read its disk for a recovery, and replacing it would destroy its sandbox.
-  if (seat.storage === 'sandbox' && status !== null && isTooOldForRecovery(pass, status, seat)) return false;
+  if (seat.storage === 'sandbox' && status !== null && isTooOldForRecovery(pass, status)) return false;
   if (untestedOf(status?.program ?? null) !== null) return false;
   return (
     fate === 'silent' ||

@@ -9,13 +9,7 @@ import {
   QUICK_END_MS,
 } from '../members/failing-launches.ts';
 import { findLoss, isVolumeBlank } from '../members/find-loss.ts';
-import {
-  dataProblemOf,
-  isBeingRemoved,
-  type Membership,
-  memberOf,
-  membershipOf,
-} from '../members/membership.ts';
+import { isBeingRemoved, type Membership, memberOf, membershipOf } from '../members/membership.ts';
 import { amendData, compareLogs, raiseFloor } from '../members/seat-data.ts';
 import { isSilentTooLong } from '../members/silence.ts';
 import { hasTimedOut } from '../members/timeouts.ts';
@@ -138,7 +132,7 @@ function hasIntactData(pass: Pass, seat: DraftSeat): boolean {
   const identity = status?.identity ?? null;
   if (status === null || identity === null || data === null || !data.started || !identity.started)
     return false;
-  if (dataProblemOf(status) !== null || status.phase === 'failed' || status.phase === 'removed') return false;
+  if (status.dataProblem !== null || status.phase === 'failed' || status.phase === 'removed') return false;
   if (identity.epoch !== data.epoch || identity.attempt !== data.attempt) return false;
   const { clusterId } = pass.record.epoch;
   if (identity.clusterId !== null && identity.clusterId !== clusterId) return false;

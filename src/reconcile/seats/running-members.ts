@@ -36,7 +36,6 @@ import {
   runOfRestartedMember,
 } from '../versions/artifacts.ts';
 import { relaunchOf } from '../versions/image-fallback.ts';
-import { replaceOlderSupervisor } from '../versions/older-supervisors.ts';
 import { releaseLeavingSeats } from './release.ts';
 
 /** Ensures that every slot has a seat, a task and a running etcd. Also releases seats that are no longer needed. */
@@ -229,8 +228,7 @@ function startEtcd(pass: Pass, membership: Membership | null, seat: DraftSeat): 
     return;
   }
   if (status.phase === 'failed') {
-    const info = [status.problem ?? 'the supervisor has failed', replaceOlderSupervisor(pass, seat, status)];
-    block(pass, 'member-failed', seat.slot, info.filter((text) => text !== null).join('; '));
+    block(pass, 'member-failed', seat.slot, status.problem ?? 'the supervisor has failed');
     return;
   }
   if (seat.paused !== null) {

@@ -4,15 +4,7 @@ import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
 import { objectionToDisruption, openDisruption, withdrawDisruption } from '../cluster/disruption.ts';
 import { isInService } from '../in-service.ts';
 import { leaderLast, type Membership } from '../members/membership.ts';
-import {
-  BUSY_WAKE_MS,
-  block,
-  type Draft,
-  type DraftSeat,
-  objectionToOrder,
-  type Pass,
-  wakeWithin,
-} from '../pass.ts';
+import { BUSY_WAKE_MS, block, type Draft, type DraftSeat, type Pass, wakeWithin } from '../pass.ts';
 
 /* A round defragments members one at a time, and the leader last. */
 
@@ -54,9 +46,7 @@ export function defragmentNext(pass: Pass, membership: Membership | null, space:
   }
   const [next] = leaderLast(membership, seatsWithMember(pass, round.slots));
   if (next === undefined) return;
-  const objection =
-    objectionToOrder(pass, next, 'defragment') ??
-    (round.forced ? null : objectionToDisruption(pass, membership, next));
+  const objection = round.forced ? null : objectionToDisruption(pass, membership, next);
   if (objection !== null) {
     block(pass, 'defragment-waits', next.slot, sentences`cannot defragment ${next.slot} yet: ${objection}`);
     return;

@@ -4,7 +4,7 @@ import { defragmentDefectOf } from '../../protocol/etcd-versions.ts';
 import { isWithin } from '../../protocol/options/daily-window.ts';
 import { activeStepOf } from '../cluster/waiting-moves.ts';
 import type { Membership } from '../members/membership.ts';
-import { block, objectionToOrder, type Pass } from '../pass.ts';
+import { block, type Pass } from '../pass.ts';
 import { isEveryVoterHealthy, type Objection } from '../quorum.ts';
 import { BY_SCHEDULER, type DraftSpace, dropRound, newRound, REST_MS_MAX } from './rounds.ts';
 import { type DbUsage, usagesOf } from './usage.ts';
@@ -32,7 +32,7 @@ export function defragmentAtThreshold(pass: Pass, membership: Membership, space:
   const slots: string[] = [];
   for (const usage of usagesOf(membership).filter((one) => isDue(one, freeShare))) {
     const { slot } = usage.witness.seat;
-    const objection = objectionTo(pass, membership, usage);
+    const objection = objectionTo(membership, usage);
     if (objection === null) slots.push(slot);
     else
       block(
@@ -51,8 +51,8 @@ function isDue({ sizeBytes, inUseBytes, quotaBytes }: DbUsage, freeShare: number
   return sizeBytes - inUseBytes >= Math.max(freeShare * sizeBytes, Math.min(FREE_BYTES_MIN, quotaBytes / 10));
 }
 
-function objectionTo(pass: Pass, { set }: Membership, { witness: { seat, probe } }: DbUsage): Objection {
+function objectionTo({ set }: Membership, { witness: { probe } }: DbUsage): Objection {
   if (set.voters.size < 3)
     return sentences`clients would have to wait. To accept that, run ${command('defragment --force')}`;
-  return defragmentDefectOf(probe.version) ?? objectionToOrder(pass, seat, 'defragment');
+  return defragmentDefectOf(probe.version);
 }

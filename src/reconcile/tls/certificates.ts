@@ -1,5 +1,4 @@
 import { YEAR_MS } from '../../base/duration.ts';
-import { option, sentences } from '../../base/message.ts';
 import type { OrderBody } from '../../protocol/orders.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
@@ -176,11 +175,12 @@ export function withoutEarlyStarts(pass: Pass, actions: readonly Action[]): Acti
   return actions.filter((action) => {
     if (action.kind !== 'order' || !needsSetup(action.body) || isDelivered(pass, action.seat)) return true;
     const { seat } = action;
-    const why =
-      freshStatus(pass, seat)?.tls === undefined
-        ? sentences`its supervisor is too old for TLS. Give the scheduler a tarball or image of its own release (${option('--artifact-uri')} or ${option('--artifact-image')})`
-        : 'it has not got its certificates yet';
-    block(pass, 'tls-waits', seat.slot, sentences`${nameOf(seat)} cannot start, because ${why}`);
+    block(
+      pass,
+      'tls-waits',
+      seat.slot,
+      `${nameOf(seat)} cannot start, because it has not got its certificates yet`,
+    );
     return false;
   });
 }

@@ -2,7 +2,7 @@ import { joinMessages, sentences } from '../../base/message.ts';
 import { type EtcdVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { authenticationObstacle, whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { etcdVersionOf, type Membership, witnessesOf } from '../members/membership.ts';
-import { block, type DraftSeat, freshStatus, order, type Pass, updateCommandOf } from '../pass.ts';
+import { block, type DraftSeat, order, type Pass, updateCommandOf } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 
 /*
@@ -80,13 +80,6 @@ export function reportLeftDowngrade(pass: Pass): void {
 function orderDowngrade(pass: Pass, seat: DraftSeat, to: string | null): Objection {
   const authObjection = authenticationObstacle(pass);
   if (authObjection !== null) return authObjection;
-  // If the status has no `program` field, the supervisor is too old to support the `downgrade` order.
-  if ((freshStatus(pass, seat)?.program ?? null) === null) {
-    return (
-      `the supervisor of ${seat.slot} is too old to support etcd downgrades. ` +
-      'First update the members to this etcd-mesos release without changing their etcd version'
-    );
-  }
   const reason =
     to === null ? 'cancelling a downgrade that is no longer needed' : 'downgrading by one minor version';
   order(pass, seat, { kind: 'downgrade', args: { to } }, reason);

@@ -1,4 +1,5 @@
 import { command, sentences } from '../../base/message.ts';
+import { isBeforeLastRelease } from '../../protocol/last-release.ts';
 import type { Disruption } from '../../protocol/record/open-changes.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { peerSchemeOf, stageOf, type TlsSetup } from '../../protocol/tls/member-tls.ts';
@@ -202,9 +203,9 @@ function objectionToSetup(pass: Pass, seat: DraftSeat, setup: TlsSetup): Objecti
   if (setup.stage === stageOf(seat)) return null;
   const away = seats.find((one) => !isInService(pass, one) || freshStatus(pass, one) === null);
   if (away !== undefined) return `waiting for ${away.slot} to return or to be replaced`;
-  const old = seats.filter((one) => freshStatus(pass, one)?.tls === undefined).map(({ slot }) => slot);
-  if (old.length > 0 && setup.stage !== 'open')
-    return sentences`the supervisors of ${old.join(', ')} are too old for TLS; run ${updateCommandOf(pass.record)}`;
+  const hasOlder = seats.some((one) => isBeforeLastRelease(freshStatus(pass, one)?.build ?? ''));
+  if (hasOlder && setup.stage !== 'open')
+    return sentences`the members must be updated first; run ${updateCommandOf(pass.record)}`;
   if (stageOf(seat) !== 'open' || canSign(pass, tls?.signer?.id)) return null;
   if (tls?.signer === null) return 'the certificate authority is being created';
   return isKeyLost(pass, tls?.signer.id)

@@ -2,63 +2,23 @@ import { joinMessages, type Message, option, sentences } from '../../base/messag
 import { describeArtifact, isSameArtifact, readPin, writePin } from '../../protocol/artifact-pin.ts';
 import { NEWEST_MINOR, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
-import { type Staged, servesTls } from '../../protocol/tls/member-tls.ts';
 import { etcdVersionOf } from '../members/membership.ts';
-import { type DraftSeat, evidenceOf, freshStatus, kill, type Pass } from '../pass.ts';
+import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
 import { archiveEndOf } from '../places/survey.ts';
 import { mixedPin } from './artifacts.ts';
-
-/** If the relaunched task also has an old supervisor, the task is killed again after running for this long. */
-const RETRY_MS = 600_000;
-
-/**
- * Works around a bug in the previous release, whose supervisors report any unknown file in etcd's data directory as
- * corruption. etcd can leave such files after a power failure, so a member with intact data may stay down. This
- * function restarts the task with the current release, unless that would change the etcd minor version.
- * @returns a message for operators, or `null` if the supervisor is not affected.
- */
-export function replaceOlderSupervisor(pass: Pass, seat: DraftSeat, status: MemberStatus): string | null {
-  if (status.dataProblem !== 'corrupt' || status.portsTaken !== undefined) return null;
-  const { artifact } = pass.spec;
-  const [before, present] = [etcdVersionOf(pass, seat), readPin(artifact).etcd];
-  if (!mayStandIn(before, present)) {
-    const other = `${describeArtifact(artifact)} cannot replace the member’s etcd ${before ?? '(unknown)'}`;
-    return (
-      'the supervisor is from an older release that can wrongly report intact data as corrupt. ' +
-      `The supervisor was not updated because ${other}`
-    );
-  }
-  const isDue =
-    !isSameArtifact(seat.pinned.artifact, artifact) || pass.seen.wallMs - seat.launchedAtMs >= RETRY_MS;
-  if (isDue && evidenceOf(pass, seat.task)?.kind === 'alive') {
-    pinSupervisor(seat, artifact);
-    kill(
-      pass,
-      seat,
-      'the supervisor is from an older release that can wrongly report intact data as corrupt',
-    );
-  }
-  return 'restarting the supervisor with the current release to check the data again';
-}
 
 /** The one change of a member's program that needs no rollout. It keeps etcd's minor version, and takes a relaunch. */
 export function pinSupervisor(seat: DraftSeat, artifact: string): void {
   seat.pinned.artifact = artifact;
 }
 
-/** The latest etcd minor version whose data a supervisor can read if it does not say. */
-const NEWEST_MINOR_UNSTATED = 6;
+/** Whether the supervisor lacks a recovery job, or cannot read data that this release can. */
+export function isTooOldForRecovery(pass: Pass, { recovery, program }: MemberStatus): boolean {
+  const { runsTrials, archiveFormat = 0, newestMinor = 0 } = recovery ?? {};
+  if (runsTrials !== true) return true;
 
-/** Whether the supervisor lacks recovery jobs or the seat's TLS, or cannot read data that this release can. */
-export function isTooOldForRecovery(
-  pass: Pass,
-  { recovery, program, tls }: MemberStatus,
-  seat: Staged,
-): boolean {
-  if ((recovery?.archiveFormat ?? 1) < (archiveEndOf(pass)?.format ?? 1)) return true;
-  if (tls === undefined && servesTls(seat)) return true;
   const minor = Math.min(readEtcdVersion(program)?.minor ?? 0, NEWEST_MINOR);
-  return recovery === undefined || (recovery.newestMinor ?? NEWEST_MINOR_UNSTATED) < minor;
+  return archiveFormat < (archiveEndOf(pass)?.format ?? 0) || newestMinor < minor;
 }
 
 /**
@@ -105,7 +65,7 @@ export function withCurrentSupervisor(
 function hasOutdatedArtifact(pass: Pass, seat: DraftSeat): boolean {
   const status = freshStatus(pass, seat);
   const { id, source, supervisor = id, replacesTask } = readPin(seat.pinned.artifact);
-  if (status?.task !== seat.task || !isTooOldForRecovery(pass, status, seat)) return false;
+  if (status?.task !== seat.task || !isTooOldForRecovery(pass, status)) return false;
   return source !== null && replacesTask !== seat.task && supervisor === readPin(pass.spec.artifact).id;
 }
 

@@ -5,7 +5,7 @@ import { CodedError, describeError } from '../../base/errors.ts';
 import { printableJson } from '../../base/printable-text.ts';
 import { DIAGNOSTICS_PATH, type Diagnostics, diagnosticsSchema } from '../../protocol/api/diagnostics.ts';
 import { drillHistorySchema } from '../../protocol/api/drill-routes.ts';
-import { recoveriesAnswerSchema, WHOLE_REPORTS } from '../../protocol/api/recoveries.ts';
+import { recoveriesAnswerSchema } from '../../protocol/api/recoveries.ts';
 import { timelineSchema } from '../../protocol/api/timeline.ts';
 import { publishedViewSchema } from '../../protocol/api/view.ts';
 import type { OptionInputs } from '../../protocol/options/option-reader.ts';
@@ -74,7 +74,7 @@ function publicParts(api: SchedulerClient): Parts {
   return {
     status: api.read('/v1/view', publishedViewSchema.omit({ programOutputs: true })),
     timeline: api.read('/v1/timeline', timelineSchema),
-    recoveries: api.read(`/v1/recoveries${WHOLE_REPORTS}`, recoveriesAnswerSchema),
+    recoveries: api.read('/v1/recoveries', recoveriesAnswerSchema),
     drills: api.read('/v1/drills', drillHistorySchema),
     offers: api.offers(),
   };

@@ -88,9 +88,7 @@ async function fetchLogs(http: HttpTransport, url: string, signal: AbortSignal):
   const { status, body } = await http.request({ method: 'GET', url: `${url}/v1/log`, headers: {}, signal });
   const logs = memberLogsSchema.safeParse(jsonOf((await readBody(body, MEMBER_LOG_BYTES_MAX)).text));
   if (logs.success) return logs.data;
-  throw new Error(
-    status === 404 ? 'its supervisor is of an earlier release' : `${url} sent no logs (status ${status})`,
-  );
+  throw new Error(`${url} sent no logs (status ${status})`);
 }
 
 function shareableOptions(options: SchedulerOptions): Diagnostics['options'] {

@@ -10,15 +10,13 @@ export interface Original extends DrillSettings {
   readonly view: PublishedView | null;
 }
 
-/** Rejects with a `SchedulerClientError`. A scheduler that is too old for drills tells only what its status holds. */
+/** Rejects with a `SchedulerClientError`. */
 export async function readOriginal(api: SchedulerClient | null): Promise<Original> {
-  const view = (await api?.view()) ?? null;
-  if (api !== null && view?.drills !== undefined) {
-    return { ...(await api.read('/v1/state/drill-settings', drillSettingsSchema)), view };
+  if (api === null) {
+    const { options } = resolveOptions({ argv: ['--master', '127.0.0.1:5050'], environment: {}, file: null });
+    return { ...drillSettingsOf(options), view: null };
   }
-  const { options } = resolveOptions({ argv: ['--master', '127.0.0.1:5050'], environment: {}, file: null });
-  const defaults = drillSettingsOf(options);
-  const quotaBytes = view?.members[0]?.quotaBytes ?? defaults.etcd.quotaBytes;
-  const archive = view?.archive == null ? null : { archive: view.archive.place };
-  return { ...defaults, etcd: { ...defaults.etcd, quotaBytes }, archive, view };
+
+  const view = await api.view();
+  return { ...(await api.read('/v1/state/drill-settings', drillSettingsSchema)), view };
 }

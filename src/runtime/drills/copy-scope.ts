@@ -1,6 +1,6 @@
+import { readFileSync } from 'node:fs';
 import { readFile, readlink, stat, utimes, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { bootId } from '../state/former-state-lock.ts';
 
 /*
  * A PID means something only in its own PID namespace, until the machine boots again. That is a copy's scope. Another
@@ -33,4 +33,13 @@ export async function isUsedInOtherScope(directory: string): Promise<boolean> {
 async function readOwnScope(): Promise<string> {
   const namespace = await readlink('/proc/self/ns/pid').catch(() => '');
   return `${bootId()} ${namespace}`;
+}
+
+/** All containers on a machine share it. */
+function bootId(): string {
+  try {
+    return readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();
+  } catch {
+    return '';
+  }
 }

@@ -64,8 +64,6 @@ export async function prepareCopy(
   const etcd = await chooseEtcd(request.etcdBinary, wanted);
   if (wanted !== null && wanted !== etcd.version)
     note(`the drill cluster runs etcd ${etcd.version} instead of ${wanted}`);
-  if (original.view !== null && original.view.drills === undefined)
-    note('the scheduler is too old to tell its tuning and timeouts, so the defaults are assumed');
   const size = request.size ?? original.view?.size ?? DEFAULT_CLUSTER_SIZE;
   const shapeOf = (sizeBytes: number) => ({ size, sizeBytes, quotaBytes: quotaFor(sizeBytes, original) });
 

@@ -3,15 +3,13 @@ import { hasCode } from '../../base/errors.ts';
 import { commandReceiptSchema } from '../../protocol/api/answers.ts';
 import type { DrillReport } from '../../protocol/api/drill-report.ts';
 import { drillHistorySchema } from '../../protocol/api/drill-routes.ts';
-import type { PublishedView } from '../../protocol/api/view.ts';
-import { type SchedulerClient, SchedulerClientError } from '../http/scheduler-client.ts';
+import type { SchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
 
 /* These functions reject with a `SchedulerClientError`. */
 
 /** Returns the reports that the scheduler keeps, oldest first. */
 export async function readHistory(api: SchedulerClient): Promise<readonly DrillReport[]> {
-  await viewWithDrills(api);
   return (await api.read('/v1/drills', drillHistorySchema)).reports;
 }
 
@@ -46,7 +44,7 @@ export async function storeReport(
   report: DrillReport,
   signal: AbortSignal,
 ): Promise<void> {
-  const send = (): Promise<string> => viewWithDrills(api).then(() => api.post('/v1/drills', report));
+  const send = (): Promise<string> => api.post('/v1/drills', report);
   await untilActive(api, send, SCHEDULER_AWAY_MS_MAX, signal);
 }
 
@@ -57,12 +55,4 @@ export async function abortLiveDrill(api: SchedulerClient): Promise<string | nul
     .omit({ disruption: true })
     .parse(jsonOf(await api.post('/v1/live-drill/abort', {})));
   return answer.outcome === 'done' ? answer.message : null;
-}
-
-export async function viewWithDrills(api: SchedulerClient): Promise<PublishedView> {
-  const view = await api.view();
-  if (view.drills !== undefined) return view;
-  throw new SchedulerClientError('refused', `the scheduler, version ${view.build}, is too old for drills`, {
-    hint: 'Upgrade the scheduler. Until then, drills run only on a drill cluster, and have no history.',
-  });
 }

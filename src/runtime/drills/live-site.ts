@@ -13,7 +13,7 @@ import { createSystemClock } from '../machine/clock.ts';
 import { readOriginal } from './copy-original.ts';
 import { type OpenAccess, openEtcdAccess } from './etcd-access.ts';
 import type { EtcdAccess } from './etcd3-client.ts';
-import { SCHEDULER_AWAY_MS_MAX, untilActive, viewWithDrills } from './history-client.ts';
+import { SCHEDULER_AWAY_MS_MAX, untilActive } from './history-client.ts';
 import { createDrillLease, type DrillLease } from './live-lease.ts';
 import { newDrillId } from './trial-world.ts';
 
@@ -41,7 +41,6 @@ export async function openLiveSite(
   passwordFile?: string,
   note?: (text: string) => void,
 ): Promise<LiveSite> {
-  await viewWithDrills(api);
   const { etcd } = await readOriginal(api);
   // The lease outlives every pause that the scheduler tolerates.
   const ttlMs = pauseLimitMs(etcd.electionTimeoutMs) + SILENCE_MS_MAX;

@@ -4,7 +4,7 @@ import { STATUS_POLL_MS, until } from '../../drills/patience.ts';
 import { isSettled } from '../../drills/repairs.ts';
 import { type DrillWorld, patienceFor } from '../../drills/run-drill.ts';
 import { DRILL_PREFIX } from '../../protocol/api/drill-report.ts';
-import { recoveriesAnswerSchema, WHOLE_REPORTS } from '../../protocol/api/recoveries.ts';
+import { recoveriesAnswerSchema } from '../../protocol/api/recoveries.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
 import type { LocalTrial } from '../trial/local-up.ts';
@@ -30,8 +30,7 @@ export function trialWorld(
     timeouts,
     faults: trialFaults(trial),
     view: api.view,
-    recoveries: async () =>
-      (await api.read(`/v1/recoveries${WHOLE_REPORTS}`, recoveriesAnswerSchema)).reports,
+    recoveries: async () => (await api.read('/v1/recoveries', recoveriesAnswerSchema)).reports,
     begin: async (_name, _pauseMs, signal) => {
       const what = 'a healthy cluster with a current archive';
       await until(

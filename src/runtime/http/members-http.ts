@@ -17,17 +17,14 @@ import { TICKET_HEADER } from '../../protocol/recovery/ticket.ts';
 /** The maximum size of a supervisor's response. A normal status response is a few kilobytes. */
 const BODY_BYTES_MAX = 1024 * 1024;
 
-/**
- * Creates an HTTP client for supervisors. Callers set timeouts with a signal.
- * @param protocolVersion the newest protocol version that the caller supports
- */
-export function createMembersHttp(http: HttpTransport, protocolVersion = PROTOCOL_VERSION): Members {
+/** Creates an HTTP client for supervisors. Callers set timeouts with a signal. */
+export function createMembersHttp(http: HttpTransport): Members {
   return {
     async status(url, wait, signal) {
       const waitQuery = wait === null ? '' : `&after=${wait.after}&waitMs=${Math.round(wait.waitMs)}`;
       const proxyQuery =
         wait?.proxy === undefined ? '' : `&proxy=${wait.proxy}${wait.isMoving === true ? '&moving' : ''}`;
-      const query = `protocol=${protocolVersion}${waitQuery}${proxyQuery}`;
+      const query = `protocol=${PROTOCOL_VERSION}${waitQuery}${proxyQuery}`;
       const request = { method: 'GET', url: `${url}/v1/status?${query}`, headers: {}, signal } as const;
       const { value, date } = await send(http, request, memberStatusSchema);
       const wallMs = Date.parse(date ?? '');

@@ -1,7 +1,8 @@
-import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Clock } from '../../base/ports.ts';
+import { DRAFT_SUFFIX, replaceFile } from '../../member/durable-file.ts';
 import { tokenFileNameOf } from '../../protocol/api/generated-token.ts';
 import { readTokenFile } from '../http/generated-token.ts';
 import { sharedRead } from '../machine/shared-read.ts';
@@ -28,7 +29,7 @@ export function createTokenFile(token: string, place: TokenPlace, clock: Clock):
   let folder: string | null = null;
 
   const keepInState = sharedRead(clock, async () => {
-    if (!(await holds(inState, token))) await replace(inState, token);
+    if (!(await holds(inState, token))) await storeToken(inState, token);
     return inState;
   });
 
@@ -38,7 +39,7 @@ export function createTokenFile(token: string, place: TokenPlace, clock: Clock):
     await removeFolder();
     const parent = (await isInSandbox(tmpdir(), place.sandbox)) ? '/tmp' : tmpdir();
     folder = await mkdtemp(path.resolve(parent, 'etcd-mesos-token-'));
-    await replace(path.join(folder, name), token);
+    await storeToken(path.join(folder, name), token);
     return path.join(folder, name);
   });
 
@@ -63,14 +64,8 @@ async function holds(file: string, token: string): Promise<boolean> {
   return (await readTokenFile(file)) === token;
 }
 
-async function replace(file: string, token: string): Promise<void> {
+async function storeToken(file: string, token: string): Promise<void> {
   // Other users may be able to write to the directory, so the draft is a new file.
-  const draft = `${file}.new`;
-  await rm(draft, { force: true });
-  try {
-    await writeFile(draft, `${token}\n`, { mode: 0o600, flag: 'wx' });
-    await rename(draft, file);
-  } finally {
-    await rm(draft, { force: true });
-  }
+  await rm(file + DRAFT_SUFFIX, { force: true });
+  await replaceFile(file, `${token}\n`, 'wx');
 }

@@ -13,24 +13,21 @@ import { unlink } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { option, sentences } from '../../base/message.ts';
 import { StateStoreError } from '../../base/ports.ts';
-import { bootId, type FormerHolder, isFormerHolderAlive, startOf } from './former-state-lock.ts';
 
 /**
  * Uses flock(2) to ensure that only one scheduler uses a state directory. The kernel releases the lock when the process
  * exits or crashes. The lock works across containers that share the directory. Child processes do not inherit the lock.
  *
- * The lock file identifies the process that holds the lock, so that error messages can name that process. The first
- * etcd-mesos release does not use flock and relies on the file's content instead.
+ * The lock file identifies the process that holds the lock, so that error messages can name that process.
  */
 export interface StateLock {
   release(): Promise<void>;
 }
 
 /** The content of the lock file. */
-interface LockHolder extends FormerHolder {
+interface LockHolder {
+  readonly pid: number;
   readonly host: string;
-  /** Absent if the file was written by the first etcd-mesos release, which did not use flock. */
-  readonly lock?: 'flock';
 }
 
 /** The maximum number of lock attempts. A retry is needed if the file is replaced between `open` and `flock`. */
@@ -43,12 +40,8 @@ export async function takeStateLock(path: string): Promise<StateLock> {
     const file = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600);
     try {
       const isLocked = await lockFile(file, path);
-      const found = parseHolder(readFileSync(file, 'utf8'));
-      if (!isLocked) throw inUse(path, found);
+      if (!isLocked) throw inUse(path, parseHolder(readFileSync(file, 'utf8')));
       if (isStillAt(path, file)) {
-        if (found !== null && found.lock === undefined && (await isFormerHolderAlive(found, path))) {
-          throw inUse(path, found);
-        }
         writeHolder(file);
         return { release: async () => await release(path, file) };
       }
@@ -110,13 +103,7 @@ function isStillAt(path: string, file: number): boolean {
 }
 
 function writeHolder(file: number): void {
-  const holder: LockHolder = {
-    pid: process.pid,
-    started: startOf(process.pid) ?? '',
-    host: hostname(),
-    boot: bootId(),
-    lock: 'flock',
-  };
+  const holder: LockHolder = { pid: process.pid, host: hostname() };
   try {
     ftruncateSync(file);
     writeSync(file, `${JSON.stringify(holder)}\n`, 0);
@@ -127,17 +114,14 @@ function writeHolder(file: number): void {
 
 function parseHolder(text: string): LockHolder | null {
   try {
-    const { pid, started, host, boot, lock } = JSON.parse(text) as Partial<Record<keyof LockHolder, unknown>>;
-    if (typeof pid !== 'number' || typeof started !== 'string') return null;
-    const holder = { pid, started, host: String(host), boot: String(boot) };
-    return lock === 'flock' ? { ...holder, lock } : holder;
+    const { pid, host } = JSON.parse(text) as Partial<Record<keyof LockHolder, unknown>>;
+    return typeof pid === 'number' ? { pid, host: String(host) } : null;
   } catch {
     return null;
   }
 }
 
 async function release(path: string, file: number): Promise<void> {
-  // Remove the lock file, because the first etcd-mesos release treats the directory as locked if the file remains.
   if (isStillAt(path, file)) await unlink(path).catch(() => undefined);
   closeSync(file);
 }

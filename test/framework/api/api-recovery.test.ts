@@ -28,16 +28,15 @@ describe('the recovery routes', () => {
     expect((await api.request('/v1/recoveries/other', AS_OWNER, NEAR)).status).toBe(404);
   });
 
-  test('add fields to a report only on request, because the previous release rejects them', async () => {
+  test('have all fields of a report', async () => {
     const whole = structuredClone(RECOVERY_REPORT);
     Object.assign(whole.result ?? {}, { estimateMs: 100 });
     Object.assign(whole.lateDisks[0] ?? {}, { quorumAtMs: 1 });
     const api = apiOf(WITH_OLD_DISK, { reports: () => Promise.resolve([whole]) });
     const get = async (path: string) => await (await api.request(path, AS_OWNER, NEAR)).text();
-    expect(JSON.parse(await get('/v1/recoveries/recovery-1'))).toEqual(RECOVERY_REPORT);
-    expect(await get('/v1/recoveries')).not.toMatch(/estimateMs|quorumAtMs/);
+    expect(JSON.parse(await get('/v1/recoveries/recovery-1'))).toEqual(whole);
     expect(JSON.parse(await get('/v1/recoveries/recovery-1?format=2'))).toEqual(whole);
-    expect(await get('/v1/recoveries?format=2')).toMatch(/estimateMs.*quorumAtMs/s);
+    expect(await get('/v1/recoveries')).toMatch(/estimateMs.*quorumAtMs/s);
   });
 
   test.for([

@@ -13,7 +13,7 @@ const member = (id: string, changes: Partial<MemberStatus> = {}, healthy = true)
   status: status({ probe: probe({ memberId: id }), ...changes }),
 });
 
-it('space is measured by a healthy, idle voter that supports the order, preferably a follower', async () => {
+it('space is measured by a healthy, idle voter, preferably a follower', async () => {
   const measured = async (...members: readonly MemberState[]): Promise<string | null> => {
     const seats = members.map(({ seat: id }) => seat({ id, slot: id }));
     const decision = { members } as unknown as Decision;
@@ -23,10 +23,9 @@ it('space is measured by a healthy, idle voter that supports the order, preferab
   const leader = member('leader', { probe: probe({ memberId: 'leader', leaderId: 'leader' }) });
   const unfit = [
     member('busy', { busy: 'defragmenting' }),
-    member('old', { protocol: 1 }),
     member('corrupt', {}, false),
   ];
   expect(await measured(...unfit, leader, member('follower'))).toBe('follower');
   expect(await measured(...unfit, leader)).toBe('leader');
-  expect(await measured(...unfit.slice(0, 2))).toBeNull();
+  expect(await measured(...unfit.slice(0, 1))).toBeNull();
 });

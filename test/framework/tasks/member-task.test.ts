@@ -8,7 +8,7 @@ import {
   TASK_VARIABLE,
 } from '../../../src/framework/tasks/member-task.ts';
 import { LAUNCH_VARIABLE, launchSchema } from '../../../src/protocol/launch.ts';
-import { launchOf1 } from '../../protocol/protocol-1.ts';
+import { launchOf1 } from '../../protocol/launch-1.ts';
 import { CONFIG, seat } from '../fixtures.ts';
 
 const URI = {

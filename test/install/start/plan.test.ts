@@ -160,7 +160,6 @@ describe('a scheduler', () => {
     ['nothing differs', { sighting: answer(roles('new', 'new')) }],
     ['it is only silent', { sighting: SILENT }],
     ['it watches the backups', { sighting: blockedBy('archive-watched', 'watching') }],
-    ['release 0.6 watches the backups', { sighting: blockedBy('archive-in-use', 'watching /mnt') }],
     ['its image has another build', { build: null, sighting: answer({}, { build: 'older' }) }],
   ])('is left running if %s', ([, given]) => {
     expect(accepted(planFor(given)).steps.map(({ text }) => text)).toEqual(['prepare']);

@@ -2,12 +2,14 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { planOf } from '../../../src/framework/view/plan-parts.ts';
 import { readSetup, SetupError } from '../../../src/install/setup/setup.ts';
 import { readCluster } from '../../../src/install/start/cluster-directory.ts';
 import { wantedBy } from '../../../src/install/start/observe.ts';
 import type { Platform, SchedulerService, Wanted } from '../../../src/install/start/platform.ts';
 import { type StartRequest, startCluster } from '../../../src/install/start/start-cluster.ts';
 import { createWaiter } from '../../../src/install/start/waiting.ts';
+import type { PublishedPlan, PublishedView } from '../../../src/protocol/api/view.ts';
 import { createOrderKey } from '../../../src/protocol/signature.ts';
 import { sampleArchive, sampleView } from '../../framework/sample-view.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
@@ -63,13 +65,29 @@ const NEW_SERVICE: SchedulerService = {
   revert: [],
 };
 
+const PENDING_UPDATE: PublishedPlan['phases'][number] = {
+  id: 'phase',
+  name: 'etcd',
+  status: 'PENDING',
+  strategy: 'serial',
+  steps: [
+    {
+      id: 'step',
+      name: 'etcd-1:[server]',
+      status: 'PENDING',
+      message: 'etcd-mesos 0.8.0 with etcd 3.6.18 becomes etcd-mesos 0.9.0 with etcd 3.6.18',
+    },
+  ],
+};
+
 interface Case extends Partial<StartRequest> {
   readonly inspect?: (wanted: Wanted) => Partial<SchedulerService>;
   readonly backupFails?: true;
+  readonly running?: Partial<PublishedView>;
 }
 
-async function start({ inspect, backupFails, ...given }: Case): Promise<void> {
-  const view = { ...sampleView(), archive: { ...sampleArchive(), lastVerification: null } };
+async function start({ inspect, backupFails, running, ...given }: Case): Promise<void> {
+  const view = { ...sampleView(running), archive: { ...sampleArchive(), lastVerification: null } };
   const platform: Platform = {
     async inspect(wanted) {
       inspected.push(wanted);
@@ -110,6 +128,26 @@ test('a start observes once, and takes the steps that a dry run prints', async (
   await start({ master: ['http://127.0.0.1:2'], movesSite: true });
   expect(stepsTaken()).toEqual([...planned, 'backup now']);
   expect(inspected).toHaveLength(1);
+});
+
+describe.for<[string, Partial<PublishedView>]>([
+  ['a scheduler of 0.8', { build: '0.8.0 (1a)' }],
+  ['a scheduler of 0.9', { plans: [planOf('update', 'serial', [PENDING_UPDATE])] }],
+])('members of 0.8 under %s', ([, running]) => {
+  const inspect = ({ fingerprint }: Wanted) => ({ installed: { fingerprint, options: null } });
+
+  test('are refused before anything is changed', async () => {
+    await expect(start({ inspect, running })).rejects.toMatchObject({
+      code: 'check-failed',
+      message: expect.stringMatching(/etcd-1.* is older than release 0\.9/),
+    });
+    expect(stepsTaken()).toEqual([]);
+  });
+
+  test.for(['adopt', 'restore'])('do not stop --bootstrap=%s', async (bootstrap) => {
+    await start({ inspect, running, flags: [`--bootstrap=${bootstrap}`] });
+    expect(stepsTaken()).toContain('backup now');
+  });
 });
 
 describe('a lost order key', () => {

@@ -1,12 +1,8 @@
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import { runCli } from '../../cli/run-cli.ts';
-import { PREVIOUS, releasedProgram } from '../../compatibility/released-program.ts';
 import { lacks, lacksZooKeeper } from '../../needs.ts';
 import { SETTLE_MS, startSeveral } from '../../production/several-schedulers.ts';
-import { startTrial } from '../../production/trial.ts';
 import { clock, until } from '../../wait.ts';
 import { startPrometheus } from './prometheus.ts';
 
@@ -52,37 +48,5 @@ test.skipIf(lacks('etcd', 'setpriv', 'prometheus') || lacksZooKeeper())(
     // The metrics did vanish for a while.
     expect(streaks['SchedulerAbsent']).toBeGreaterThan(0);
     for (const name of lasting) expect(streaks[name], name).toBeGreaterThanOrEqual(seconds);
-  },
-);
-
-test.skipIf(lacks('etcd', 'setpriv', 'prometheus'))(
-  'members of the previous release are scraped, and the diagnostics say what they lack',
-  async (context) => {
-    const program = await releasedProgram(context, PREVIOUS);
-    const trial = await startTrial('monitoring', 3, { isOpen: true });
-    onTestFinished(({ task }) => trial.end(task.result?.state === 'fail'));
-    const released = trial.startBuilt(program);
-    const { record } = await trial.settled('three members');
-    await released.stop();
-    const scheduler = trial.start();
-    await until(
-      'the new scheduler',
-      SETTLE_MS,
-      async () => (await scheduler.view()).health.state === 'healthy',
-    );
-    const url = scheduler.apiUrl() ?? '';
-    const prometheus = await startPrometheus([url]);
-    await prometheus.awaitTargets(targetsOf(record, 'client'));
-    await prometheus.awaitResult('count(etcd_server_has_leader{framework="etcd"} == 1) == 3');
-
-    const out = join(trial.directory, 'report.json');
-    const { stdout } = await runCli(['diagnostics', '--scheduler', url, '--out', out]);
-    expect(stdout).toMatch(
-      /^Missing: (logs of etcd-\d on \S+ ){3}its supervisor is of an earlier release\nWrote/,
-    );
-    const member = { status: { phase: 'running' }, logs: null };
-    expect(JSON.parse(readFileSync(out, 'utf8'))).toMatchObject({
-      scheduler: { members: [member, member, member] },
-    });
   },
 );

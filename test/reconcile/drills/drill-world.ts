@@ -18,7 +18,6 @@ export class DrillWorld extends SmallWorld {
   keeper: DrillKeeper = this.#newKeeper();
   /** What the command reports in each heartbeat, or `null` if it is silent. */
   pauseMs: number | null = 0;
-  supervisorsCanCrash = true;
   /** If set, crash orders wait here until {@link deliver} is called. */
   inTransit: Action[] | null = null;
   /** The processes that were killed, such as `etcd of etcd-1`. */
@@ -78,7 +77,7 @@ export class DrillWorld extends SmallWorld {
   protected override status(member: SmallMember): MemberStatus {
     const status = super.status(member);
     const etcd = status.etcd && { ...status.etcd, restarts: 0, pid: this.#pidOf(member) };
-    return { ...status, etcd, canCrash: this.supervisorsCanCrash || undefined };
+    return { ...status, etcd };
   }
 
   protected override act(action: Action): void {

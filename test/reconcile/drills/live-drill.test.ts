@@ -59,7 +59,6 @@ describe('a live drill is refused', () => {
       'plan is paused',
     ],
     ['on an almost full database', (world) => (world.member('etcd-1').sizeBytes = 2 ** 31 - 1), 'its quota'],
-    ['by released supervisors', (world) => (world.supervisorsCanCrash = false), 'too old'],
   ];
   it.each(cases)('%s', (_title, spoil, reason) => {
     const world = new DrillWorld();
@@ -81,10 +80,9 @@ describe('a live drill is refused', () => {
     expect(world.open('kill-leader').outcome).toBe('done');
   });
 
-  it('but not with a verified backup, nor a replacement by released supervisors', () => {
+  it('but not with a verified backup', () => {
     const world = new DrillWorld();
     world.archive = { archivedRevision: '100', verifiedFull: { finishedAtMs: 0, rollout: null } };
-    world.supervisorsCanCrash = false;
     expect(world.open('replace-member').outcome).toBe('done');
   });
 

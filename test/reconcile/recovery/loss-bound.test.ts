@@ -25,7 +25,7 @@ describe('hosts that fall silent', () => {
     world.cutOff(...MAJORITY);
     world.run(9 * MINUTE_MS);
     expect(world.last?.outlook?.choices).toMatchObject([
-      { loss: { boundMs: 10 * MINUTE_MS }, estimateMs: about(0) },
+      { loss: possible(9 * MINUTE_MS), estimateMs: about(0) },
     ]);
     const confirmedAtMs = world.nowMs;
     world.approve({ hostsOff: HOSTS });

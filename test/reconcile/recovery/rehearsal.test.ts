@@ -15,7 +15,7 @@ const SURVEY: OldSurvey = {
 
 test('a rehearsal names a separate volume for the log as untested', () => {
   const untestedWith = (wal: { volumeId: string; diskMb: number } | null): string =>
-    untestedOf({ survey: SURVEY, older: [] }, [seat({ wal })]).join();
+    untestedOf({ survey: SURVEY }, [seat({ wal })]).join();
   expect(untestedWith(null)).not.toContain('--wal-disk');
   expect(untestedWith({ volumeId: 'wal', diskMb: 1024 })).toContain('--wal-disk');
 });

@@ -4,7 +4,6 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { hostname, tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { bootId, isFormerHolderAlive, startOf } from '../../../src/runtime/state/former-state-lock.ts';
 import { fileSystemWarning } from '../../../src/runtime/state/state-file-system.ts';
 import { takeStateLock } from '../../../src/runtime/state/state-lock.ts';
 
@@ -101,48 +100,6 @@ describe('the lock of a state directory', () => {
   it('can be taken if its file has invalid content', async () => {
     await writeFile(lock, 'garbage');
     await (await takeStateLock(lock)).release();
-  });
-});
-
-describe('a lock file written by the first release', () => {
-  const write = async (holder: object) => {
-    await writeFile(
-      lock,
-      JSON.stringify({ pid: 1, started: '1', host: hostname(), boot: bootId(), ...holder }),
-    );
-  };
-
-  it('is respected while its scheduler runs', async () => {
-    await write({ pid: process.pid, started: startOf(process.pid) });
-    await expect(takeStateLock(lock)).rejects.toThrow(`process ${process.pid} on`);
-  });
-
-  it('is respected while its scheduler runs in another container', async (context) => {
-    if (!canUnshare()) context.skip('creating a PID namespace requires root');
-    const child = spawn('unshare', ['--pid', '--fork', 'sh', '-c', 'cat /proc/self/status; exec sleep 30'], {
-      stdio: ['ignore', 'pipe', 'inherit'],
-    });
-    started.push(child);
-    const [status] = (await once(child.stdout, 'data')) as [Buffer];
-    const shell = Number(/^PPid:\s+(\d+)/m.exec(status.toString())?.[1]);
-    const holder = { pid: 1, started: startOf(shell) ?? '', boot: bootId() };
-    expect(await isFormerHolderAlive(holder, lock, 0)).toBe(true);
-    process.kill(shell, 'SIGKILL');
-    await once(child, 'exit');
-    expect(await isFormerHolderAlive(holder, lock, 0)).toBe(false);
-  });
-
-  it('is respected if the record changes, in case its scheduler is on another machine', async () => {
-    const holder = { pid: 1, started: '1', boot: 'another machine' };
-    const writes = setInterval(
-      () => void writeFile(path.join(directory, 'record'), String(Math.random())),
-      50,
-    );
-    expect(await isFormerHolderAlive(holder, lock, 5_000)).toBe(true);
-    clearInterval(writes);
-    await expect
-      .poll(async () => await isFormerHolderAlive(holder, lock, 500), { timeout: 20_000 })
-      .toBe(false);
   });
 });
 

@@ -1,20 +1,9 @@
 import * as z from 'zod';
 
-/**
- * A frozen copy of the protocol version 1 schemas, with their original strictness. Do not change them while this
- * release must interoperate with version 1 schedulers or supervisors.
- */
-export const statusOf1 = z.object({
-  protocol: z.literal(1),
-  phase: z.enum(['idle', 'prepared', 'stopped', 'running', 'backing-off', 'removed', 'failed']),
-  dataProblem: z
-    .enum(['data-missing', 'data-foreign', 'data-rolled-back', 'volume-missing', 'corrupt'])
-    .nullable(),
-});
-
 const port = z.number().int().min(1).max(65535);
 const volume = z.strictObject({ path: z.string().min(1), id: z.string().min(1) });
 
+/** A frozen copy of the launch that a supervisor of release 0.9 accepts. A member keeps that one until its update. */
 export const launchOf1 = z.strictObject({
   protocol: z.literal(1),
   framework: z.string().min(1),
