@@ -310,7 +310,6 @@ describe('a downgrade to the previous minor version of etcd', () => {
     run(world, isOver(world));
     expect(world.downgrade).toBeNull();
   });
-
 });
 
 describe('an upgrade from 3.4 to 3.5 while authentication is on', () => {

@@ -98,8 +98,6 @@ export class SmallWorld {
   applied = 100n;
   /** The cluster version that every etcd reports. */
   clusterVersion = '3.4.0';
-  /** Whether supervisors are new enough to report the etcd binary's version and support downgrades. */
-  knowsProgram = true;
   /** The requested downgrade, which takes a few seconds to become effective. */
   downgrade: { readonly to: string; readonly atMs: number } | null = null;
   /** The leader's ID. If that member is not a running voter, the first running voter is the leader. */
@@ -308,7 +306,7 @@ export class SmallWorld {
       },
       probe: member.phase === 'running' && this.asksForUser !== 'always' ? this.probe(member) : null,
       warnings: [],
-      program: this.knowsProgram ? this.versionOf(member) : null,
+      program: this.versionOf(member),
       busy: null,
       needsUser: this.needsUser(member),
       differs: member.differs,

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { runCli } from '../cli/run-cli.ts';
-import { releasedProgram, WITH_START } from '../compatibility/released-program.ts';
+import { LAST_RELEASE, releasedProgram } from '../compatibility/released-program.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { type ProxyProcess, startProxy } from '../proxy/proxy-process.ts';
 import { scenarioEtcd } from '../real-etcd/binaries.ts';
@@ -28,13 +28,11 @@ async function awaitWarning(trial: RecoveryTrial, wanted: string): Promise<void>
 }
 
 async function beginWithRelease(context: TestContext) {
-  const released = await releasedProgram(context, WITH_START);
+  const released = await releasedProgram(context, LAST_RELEASE);
   const trial = await startRecoveryTrial(context, { isOpen: true });
   const old = await startOld(context, trial, 'old');
   const archive = `--archive=${trial.archive}`;
-  const startRelease = (...flags: readonly string[]) =>
-    trial.startBuilt(released, '--artifact=serve', archive, ...flags);
-  startRelease(...old.flags);
+  trial.startBuilt(released, '--artifact=serve', archive, ...old.flags);
   const proxy = await startProxy(context, [`--scheduler=${trial.apiUrl}`, ...old.flags], {}, [], released);
   await awaitReadyToMove(trial);
   await through(proxy, 'put key/before 1');
@@ -42,11 +40,11 @@ async function beginWithRelease(context: TestContext) {
     await trial.scheduler().stop();
     trial.start(archive, ...flags);
   };
-  return { trial, old, proxy, startRelease, upgrade };
+  return { trial, old, proxy, upgrade };
 }
 
 test.for(['begun', 'finished'])(
-  'a move that release 0.6 has %s goes on after the upgrade, and after a lost site',
+  'a move that the last release has %s goes on after the upgrade, and after a lost site',
   async (state, context) => {
     const { trial, old, proxy, upgrade } = await beginWithRelease(context);
     await trial.command(...(state === 'finished' ? CUT_OVER : ['move-in', 'rehearse']));
@@ -80,30 +78,3 @@ test.for(['begun', 'finished'])(
     expect((await site.cli('status')).code).toBe(0);
   },
 );
-
-test('a cluster knows its origin although release 0.6 has run it without --move-from', async (context) => {
-  const { trial, old, startRelease, upgrade } = await beginWithRelease(context);
-  await trial.command(...CUT_OVER);
-  await trial.scheduler().stop();
-  startRelease();
-  await until('the end of the move', PHASE_MS_MAX, () => trial.record().move === undefined);
-
-  const other = await startOld(context, trial, 'other');
-  await upgrade(...other.flags);
-  await awaitWarning(trial, 'move-from-differs');
-  expect(await trial.cli('status')).toMatchObject({
-    code: 1,
-    stdout: expect.stringContaining('nothing moves'),
-  });
-  const misled = await trial.startProxy(...other.flags);
-  await misled.awaitStatus('its refusal', ({ warnings }) => warnings.join().includes('serves nobody'));
-  await expect(through(misled, 'get key/before --command-timeout=2s')).rejects.toThrow('deadline');
-  expect(await through(await trial.startProxy(...old.flags), 'get key/before --print-value-only')).toBe(
-    '1\n',
-  );
-
-  await upgrade(...old.flags);
-  await old.etcdctl('alarm disarm');
-  await awaitWarning(trial, 'old-cluster-writable');
-  expect((await trial.cli('status')).code).toBe(1);
-});

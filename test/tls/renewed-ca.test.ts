@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
 import { DAY_MS } from '../../src/base/duration.ts';
 import { authorityOf } from '../../src/protocol/tls/authority.ts';
-import { releasedProgram, WITH_START } from '../compatibility/released-program.ts';
+import { LAST_RELEASE, releasedProgram } from '../compatibility/released-program.ts';
 import { stateOf } from '../e2e/scheduler-process.ts';
 import { skipWithout } from '../needs.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
@@ -116,8 +116,8 @@ test.for(Object.entries(TOOLS))(
   },
 );
 
-test('a CA that has ended under release 0.6 is renewed, and its members and a proxy serve again unasked', async (context) => {
-  const released = await releasedProgram(context, WITH_START);
+test('a CA that has ended under the last release is renewed, and its members and a proxy serve again unasked', async (context) => {
+  const released = await releasedProgram(context, LAST_RELEASE);
   const trial = await startRecoveryTrial(context);
   const by = makePki(trial.directory, 'root');
   const brief = makePki(trial.directory, 'brief', { by, untilMs: Date.now() + 120_000 });

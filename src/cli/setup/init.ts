@@ -195,10 +195,13 @@ function setWhoConnects(command: Command, answer: string): void {
   else if (answer !== 'root') command.setOptionValue('socketGroup', parseGroup(answer));
 }
 
-async function check(setup: Setup, { runWith }: Facts): Promise<void> {
+async function check(setup: Setup, { runWith, adopt }: Flags): Promise<void> {
   const { options } = setup;
   const fileKeys = runWith === 'systemd' ? undefined : ownFileKeysOf(setup);
-  const found = await checkSetup(options, createSystemClock(), new AbortController().signal, fileKeys);
+  const found = await checkSetup(options, createSystemClock(), new AbortController().signal, {
+    fileKeys,
+    isAdoption: adopt !== undefined,
+  });
   const isDcos = runWith.startsWith('dcos');
   // A scheduler that runs as a task sees other names, mounts and programs than this machine.
   const isInside = options.masterUrls.includes(DCOS_MASTER);

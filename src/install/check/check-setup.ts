@@ -29,16 +29,22 @@ const TOPIC_MS_MAX = 40_000;
 /** The places wait for the record, and need some of their time for themselves. */
 const STATE_MS_MAX = 20_000;
 
+interface Circumstances {
+  /** The options whose files the scheduler sees as this machine does. */
+  readonly fileKeys?: readonly OptionKey[] | undefined;
+  /** Whether a bare service is about to get a directory. */
+  readonly isAdoption?: boolean;
+}
+
 /**
  * Observes whether a scheduler with these options could run a cluster. It ends within a bounded time, changes nothing on
  * Mesos, and leaves nothing behind. A problem is a line, not a rejection.
- * @param fileKeys the options whose files the scheduler sees as this machine does
  */
 export async function checkSetup(
   options: SchedulerOptions,
   clock: Clock,
   signal: AbortSignal,
-  fileKeys: readonly OptionKey[] = FILE_KEYS,
+  { fileKeys = FILE_KEYS, isAdoption = false }: Circumstances = {},
 ): Promise<SetupCheck> {
   const bounded = <T>(work: (signal: AbortSignal) => Promise<T>, limitMs = TOPIC_MS_MAX): Promise<T> =>
     withDeadline(clock, limitMs, signal, work);
@@ -92,7 +98,7 @@ export async function checkSetup(
     about(
       'state',
       'the members',
-      installed.then((found) => checkReleases(options, found, clock)),
+      installed.then((found) => checkReleases(options, { ...found, isAdoption }, clock)),
     ),
     about('archive', option('--archive'), place('archive')),
     about('copy', option('--archive-copy'), place('copy')),

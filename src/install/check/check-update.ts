@@ -60,7 +60,7 @@ export async function checkQuota(
 /** Says whether `start` would refuse the members' release. */
 export async function checkReleases(
   options: SchedulerOptions,
-  installed: Installed,
+  installed: Installed & { readonly isAdoption?: boolean },
   clock: Clock,
 ): Promise<readonly Judged[]> {
   if (seatsIn(installed).length === 0) return [];
@@ -69,7 +69,8 @@ export async function checkReleases(
   const objection = objectToOlderMembers(asked, view);
   if (objection === null) return [];
 
-  if (!isRescue(options)) return [judged('failed', objection.problem, objection.advice)];
+  if (installed.isAdoption !== true && !isRescue(options))
+    return [judged('failed', objection.problem, objection.advice)];
   return [judged('warning', objection.problem, 'Update the members as soon as the cluster serves.')];
 }
 

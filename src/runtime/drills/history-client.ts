@@ -44,7 +44,8 @@ export async function storeReport(
   report: DrillReport,
   signal: AbortSignal,
 ): Promise<void> {
-  const send = (): Promise<string> => api.post('/v1/drills', report);
+  // Only the view tells a scheduler that is starting from one that refuses.
+  const send = (): Promise<string> => api.view().then(() => api.post('/v1/drills', report));
   await untilActive(api, send, SCHEDULER_AWAY_MS_MAX, signal);
 }
 

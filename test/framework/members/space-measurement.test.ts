@@ -21,10 +21,7 @@ it('space is measured by a healthy, idle voter, preferably a follower', async ()
     return (await measureSpace(orders, { record: record({ seats }), decision })).slot;
   };
   const leader = member('leader', { probe: probe({ memberId: 'leader', leaderId: 'leader' }) });
-  const unfit = [
-    member('busy', { busy: 'defragmenting' }),
-    member('corrupt', {}, false),
-  ];
+  const unfit = [member('busy', { busy: 'defragmenting' }), member('corrupt', {}, false)];
   expect(await measured(...unfit, leader, member('follower'))).toBe('follower');
   expect(await measured(...unfit, leader)).toBe('leader');
   expect(await measured(...unfit.slice(0, 1))).toBeNull();

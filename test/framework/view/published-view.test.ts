@@ -135,7 +135,7 @@ const published = (given: SchedulerSnapshot) => publishedViewSchema.parse(publis
 describe('the published view', () => {
   it('warns of each supervisor before 0.9, and says how to update it', () => {
     const views = seats.map((one, at) => [one.id, view({ ...statusOf(one, at), build: `0.${8 + at}.0+1a` })]);
-    const { warnings } = published(snapshot(record({ seats }), Object.fromEntries(views)));
+    const { warnings } = published(snapshot(record({ seats: [...seats] }), Object.fromEntries(views)));
 
     expect(warnings.filter(({ code }) => code === 'older-supervisor')).toMatchObject([
       { slot: 'etcd-0', message: expect.stringMatching(/is 0\.8\.0\+1a.*update start/) },

@@ -13,6 +13,7 @@ import type { PublishedPlan, PublishedView } from '../../../src/protocol/api/vie
 import { createOrderKey } from '../../../src/protocol/signature.ts';
 import { sampleArchive, sampleView } from '../../framework/sample-view.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
+import { clock } from '../../wait.ts';
 
 /* The order of a start, with a real directory. test/start has the real platforms. */
 
@@ -113,7 +114,9 @@ async function start({ inspect, backupFails, running, ...given }: Case): Promise
   };
 
   const cluster = await readCluster(directory, request.master, request.flags);
-  await startCluster({ cluster, platform, request, waiter: createWaiter(createVirtualClock()) });
+  // Only an installed scheduler is waited for.
+  const waiter = createWaiter(running === undefined ? createVirtualClock() : clock);
+  await startCluster({ cluster, platform, request, waiter });
 }
 
 const stepsTaken = (): readonly string[] => printed.match(/(?<=^\+ ).*/gm) ?? [];
