@@ -65,6 +65,8 @@ export class ArchiveRole implements Role {
     const store = await this.#openStore(signal);
     const opened = await keeper.shared.openArchive(store, facts.last === null, signal);
     const { archive } = opened;
+    await keeper.watch.beforeWriting(archive, signal);
+
     const ended = new AbortController();
     const running = AbortSignal.any([signal, ended.signal]);
     const onMissing = async (error: Error): Promise<void> => {
@@ -74,7 +76,6 @@ export class ArchiveRole implements Role {
       if (wasAway) return keeper.reopen();
 
       // Only a part of the archive is missing. That may happen again, so the next turn must not begin at once.
-      keeper.watch.noteLoss(error.message);
       ended.abort(error);
     };
     const held = new AbortController();

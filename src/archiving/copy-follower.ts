@@ -4,11 +4,9 @@ import { type Archive, type Epoch, openArchive } from '../backup/log/archive.ts'
 import type { Full } from '../backup/log/full.ts';
 import { UpkeepPass } from '../backup/pass/upkeep-pass.ts';
 import type { UpkeepStatus } from '../backup/pass/upkeep-status.ts';
-import { lossOfNewest } from '../backup/upkeep/lost-full.ts';
 import { describeError } from '../base/errors.ts';
 import { isInUse, type PublishedCopy } from '../protocol/api/archive-view.ts';
 import type { PlaceKeeper, Role } from './place-keeper.ts';
-import { archiveIn } from './places.ts';
 import type { Shared } from './shared.ts';
 import { targetIn } from './store-opening.ts';
 
@@ -30,7 +28,6 @@ const BUCKET_ROUNDS = { segments: 16, few: 30, allMs: 10 * 60_000 };
 const AFTER_CHANGE_MS = 10_000;
 const UPKEEP_LIMITS = { logBytesPerFull: null, testCatchUpMs: 5 * 60_000 };
 const DAMAGE_REPORTED_MAX = 20;
-const WAS_EMPTY = 'it was empty, and is being filled again. If it is a mount point, check that it is mounted';
 
 /** Copies what the archiver has stored. */
 export class CopyFollower {
@@ -111,17 +108,11 @@ export class CopyFollower {
   }
 
   async #open(from: Archive, signal: AbortSignal): Promise<Archive> {
-    const { shared, place, watch } = this.#keeper;
-    const target = await targetIn(place, signal);
+    const { place, watch } = this.#keeper;
+    const to = await openCopy(from, await targetIn(place, signal), signal);
 
-    const { lastFull } = this.progress();
-    if (lastFull !== null) {
-      const found = await archiveIn(target.store, signal);
-      const problem = found === null ? WAS_EMPTY : await lossOfNewest(found, lastFull, shared.clock, signal);
-      if (problem !== null) watch.noteLoss(problem);
-    }
-
-    return await openCopy(from, target, signal);
+    await watch.beforeWriting(to, signal);
+    return to;
   }
 
   async #copyAll(copier: Copier, to: Archive, signal: AbortSignal): Promise<void> {

@@ -10,11 +10,11 @@ import { type Message, type MessageFields, messageFields } from '../base/message
 import type { Clock } from '../base/ports.ts';
 import type { PublishedArchive, PublishedCopy } from '../protocol/api/archive-view.ts';
 import { PLACE_WORDS } from '../reconcile/places/sight.ts';
-import { type PlaceWatch, watchPlace } from './archive-window.ts';
 import { FormatKeeper } from './format-keeper.ts';
 import type { ClusterFacts, OpenedArchive } from './host.ts';
 import { Lag } from './lag.ts';
 import { LifeKeeper } from './life-keeper.ts';
+import { PlaceWatch } from './place-watch.ts';
 import type { Place } from './places.ts';
 import type { KeptPlace, Progress, Shared } from './shared.ts';
 
@@ -83,7 +83,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
     this.shared = shared;
     this.place = place;
     this.lag = new Lag(shared.clock);
-    this.watch = watchPlace(this);
+    this.watch = new PlaceWatch(this);
     this.life = new LifeKeeper(this);
     this.#format = new FormatKeeper(this);
     this.role = roleOf(this);
@@ -108,6 +108,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
       if (turn.aborted && backoff.isResetByReopen) pauses = 0;
     }
     this.phase = 'stopped';
+    if (signal.aborted) await this.watch.afterWriting();
   }
 
   halt(why: Halt): void {
@@ -122,7 +123,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
   afterPass(cluster: ClusterFacts, isNewEpoch: boolean): void {
     if (isNewEpoch) this.lag = new Lag(this.shared.clock);
     this.role.afterPass(cluster, isNewEpoch);
-    this.watch.tick();
+    void this.watch.tick();
     this.#mendLoss();
     this.#format.tick();
   }

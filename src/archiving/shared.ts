@@ -2,12 +2,14 @@ import type { Pace } from '../backup/upkeep/pace.ts';
 import type { Clock, Ids, Logger } from '../base/ports.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { ArchiveAccess } from './archive-access.ts';
+import type { CatalogueVersions } from './catalogue-versions.ts';
 import type { ArchiveHost } from './host.ts';
 import type { Place } from './places.ts';
 import type { VerifiedFulls } from './verified-fulls.ts';
 
 export interface ArchivingOptions {
   readonly access: ArchiveAccess;
+  readonly versions: CatalogueVersions;
   readonly clock: Clock;
   readonly ids: Ids;
   readonly log: Logger;

@@ -136,7 +136,13 @@ function listingLines(
   place: PublishedArchive | PublishedCopy,
   atMs: number,
 ): readonly StatusLine[] {
-  return place.lastSurvey === undefined ? [] : [verdictLine(label, surveyOf(place), place.lastSurvey, atMs)];
+  const last = place.lastSurvey;
+  if (last === undefined) return [];
+
+  const { standing, text } = surveyOf(place);
+  const later =
+    last?.presentAtMs === undefined ? '' : `; the present was whole ${ageOf(atMs, last.presentAtMs)}`;
+  return [verdictLine(label, { standing, text: `${text}${later}` }, last, atMs)];
 }
 
 function verdictLine(

@@ -102,6 +102,7 @@ export const LOG_KINDS = [
   'timeline',
   'comparisons',
   'owners',
+  'catalogues',
 ] as const;
 export type LogKind = (typeof LOG_KINDS)[number];
 export const LOG_ENTRIES_MAX = 200;

@@ -1,3 +1,4 @@
+import { CatalogueVersions } from '../archiving/catalogue-versions.ts';
 import type { Archive } from '../backup/log/archive.ts';
 import { describeError } from '../base/errors.ts';
 import type { FollowedEpoch, FollowerOptions, FollowerState, Term } from './follower-ports.ts';
@@ -6,6 +7,10 @@ type Identified = Pick<Archive, 'id'>;
 
 /** What a follower remembers of its archive, also over a restart. */
 export class FollowerMemory {
+  readonly versions = new CatalogueVersions({
+    load: () => Promise.resolve(this.#state.catalogues ?? []),
+    save: (catalogues) => this.#remember({ catalogues }),
+  });
   readonly #options: FollowerOptions;
   #state: FollowerState;
 

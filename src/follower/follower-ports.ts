@@ -1,4 +1,5 @@
 import type { ArchiveAccess } from '../archiving/archive-access.ts';
+import type { KnownVersions } from '../archiving/catalogue-versions.ts';
 import type { ArchivingOptions } from '../archiving/shared.ts';
 import type { EndPinOptions } from '../backup/follow/end-pins.ts';
 import type { FollowedCluster, FollowedClusterOptions } from '../backup/follow/followed-cluster.ts';
@@ -33,6 +34,8 @@ export interface FollowerState {
   readonly foreignArchiveId?: string | undefined;
   /** Set while the second location has not been compared since the follower created the archive, or began to write. */
   readonly copyUncheckedSince?: 'creation' | 'claim' | undefined;
+  /** By these, it notices an empty or older location (rule F9). */
+  readonly catalogues?: KnownVersions | undefined;
 }
 
 export interface FollowerOptions extends FollowedClusterOptions {

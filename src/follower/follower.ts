@@ -71,14 +71,15 @@ export class Follower {
 
   constructor(options: FollowerOptions) {
     const { state, hostName, ids, log } = options;
+    this.#memory = new FollowerMemory(options);
     this.#context = {
       ...options,
+      versions: this.#memory.versions,
       cluster: new FollowedCluster(options),
       writer: writerName(state.id, ids.uuid(), hostName),
       onChange: () => undefined,
       report: (text, reason) => log.info(text, { reason }),
     };
-    this.#memory = new FollowerMemory(options);
     this.#standbyCheck = new StandbyCheck(this.#context, this.#memory);
     this.#unlocked = new WithoutLock(this.#context, this.#memory);
   }

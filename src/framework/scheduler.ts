@@ -1,4 +1,5 @@
 import type { ArchiveAccess } from '../archiving/archive-access.ts';
+import { CatalogueVersions } from '../archiving/catalogue-versions.ts';
 import type { TakenFull } from '../archiving/verified-fulls.ts';
 import { archiveEndsOf } from '../assessment/archive-status.ts';
 import { describeError } from '../base/errors.ts';
@@ -31,6 +32,7 @@ import { createFirstStartCheck } from './adoption/first-start-check.ts';
 import { createLateSeatSearch } from './adoption/late-seats.ts';
 import type { OldClusterPorts } from './adoption/old-cluster.ts';
 import { type Archiving, ConfiguredArchiving, NO_ARCHIVING } from './archiving/archiving.ts';
+import { versionsIn } from './archiving/version-log.ts';
 import { createCommandQueue } from './command-queue.ts';
 import { frameworkInfoOf, type SchedulerConfig } from './config.ts';
 import { createDrillKeeper, type Drills } from './drills/drill-keeper.ts';
@@ -185,8 +187,11 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
       mesos.view.subscribed ? null : `not subscribed to a Mesos master: ${mesos.view.problem}`,
   });
 
+  const versions = new CatalogueVersions(versionsIn(ports.store));
   const archiving: Archiving =
-    access === null ? NO_ARCHIVING : new ConfiguredArchiving({ ...common, access, report, spare: scans });
+    access === null
+      ? NO_ARCHIVING
+      : new ConfiguredArchiving({ ...common, access, versions, report, spare: scans });
   const firstStartCheck = createFirstStartCheck({ config, ports, log }, onChange);
   const tlsArchiver = createTlsArchiver({ ...common, authorities, commands, places: archiving.places });
   const client = createOperatorClient(ports);

@@ -78,7 +78,7 @@ test('docs/lost-site.md rehearses beside the running cluster, which notices noth
   const [rehearse = expect.unreachable()] = blocksUnder('docs/lost-site.md', 'Rehearse');
   // The living scheduler writes these at its own pace, some after a place has caught up.
   const late = ['archive', 'far-away'].flatMap((place) =>
-    ['life.json', 'tests.json', 'tls/keys'].map((file) => pathOf(`/mnt/${place}/${file}`)),
+    ['life.json', 'catalogue', 'tls/keys'].map((file) => pathOf(`/mnt/${place}/${file}`)),
   );
   await until('the living cluster’s own files', PHASE_MS_MAX, () => late.map((file) => statSync(file)));
   const contents = (): Promise<string> =>

@@ -33,6 +33,9 @@ type Replacements<Module> = {
 export interface Modules {
   'src/assessment/outage-status.ts': typeof import('../../src/assessment/outage-status.ts');
   'src/backup/archiver/archiver.ts': typeof import('../../src/backup/archiver/archiver.ts');
+  'src/archiving/catalogue-versions.ts': { isSame(): boolean };
+  'src/backup/catalogue/losses.ts': typeof import('../../src/backup/catalogue/losses.ts');
+  'src/backup/catalogue/pruned.ts': typeof import('../../src/backup/catalogue/pruned.ts');
   'src/backup/follow/checked-client.ts': typeof import('../../src/backup/follow/checked-client.ts');
   'src/backup/follow/end-pins.ts': typeof import('../../src/backup/follow/end-pins.ts');
   'src/backup/follow/history-check.ts': typeof import('../../src/backup/follow/history-check.ts') & {

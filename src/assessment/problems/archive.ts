@@ -24,7 +24,7 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'archive-copy-damaged': row('warning', 'data', 'CopyStalled', {
     meaning:
-      'A test restore of the second backup location has failed, or parts of it are missing. A new full backup starts by itself if it is needed. The warning lasts until that test passes, and the missing parts are back or pruned. If they were replaced, it lasts for a day or until a restart.',
+      'A test restore of the second backup location has failed, parts of it are missing, or it was found empty or older than before. A new full backup starts by itself if it is needed. The warning lasts until that test passes, and after a loss until the present has been restorable for a day.',
     remedy: sentences`Locate the damage with ${commandName('backup verify')} on the second backup location.`,
     next: TEST_NOW,
   }),
@@ -49,7 +49,7 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'archive-damaged': row('warning', 'data', 'Warning', {
     meaning:
-      'A full backup or a log segment is [damaged, missing](backup.md#damaged-or-missing-objects) or [unreadable](backup.md#unreadable-files). The warning lasts until it is back, or its time is pruned. If the archiver has replaced what was missing, it lasts for a day or until a restart.',
+      'A full backup or a log segment is [damaged, missing](backup.md#damaged-or-missing-objects) or [unreadable](backup.md#unreadable-files). Or the location was found older than before. The warning lasts until the object is back, and after a loss at most until the present has been restorable for a day.',
     remedy: sentences`See what is left with ${commandName('backup list')}, and find out what changes the storage.`,
     next: CHECK,
   }),

@@ -115,7 +115,12 @@ export async function replaceCatalogue(
   if (numbers.some((other) => other > number)) return null;
 
   const replaced = numbers.filter((other) => other <= number - FILES_KEPT).map(catalogueKey);
-  for (const key of [...stored.earlierKeys, ...replaced]) await store.remove(key, signal);
+  try {
+    for (const key of [...stored.earlierKeys, ...replaced]) await store.remove(key, signal);
+  } catch (error) {
+    // The change is stored, and the next one tries again.
+    unlessRefused(error);
+  }
   return number;
 }
 

@@ -1,4 +1,4 @@
-import { checkCatalogue } from '../catalogue/listing.ts';
+import { checkCatalogue } from '../catalogue/check.ts';
 import { isDamage } from '../errors.ts';
 import { isFollowed, isUncheckedGap } from '../follow/follower-names.ts';
 import type { EpochDocument, Gap } from '../format/documents.ts';

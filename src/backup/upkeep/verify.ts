@@ -1,6 +1,6 @@
 import { describeError } from '../../base/errors.ts';
 import { earlierOf } from '../backend/revision-key.ts';
-import { checkCatalogue } from '../catalogue/listing.ts';
+import { checkCatalogue } from '../catalogue/check.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Gap } from '../format/documents.ts';
 import { ARCHIVE_KEY, epochKey, fullKey, logPrefix } from '../format/object-keys.ts';

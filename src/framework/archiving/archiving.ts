@@ -1,4 +1,4 @@
-import type { PlaceWatch } from '../../archiving/archive-window.ts';
+import type { PlaceWatch } from '../../archiving/place-watch.ts';
 import {
   isBorrowed,
   type Look,

@@ -1,4 +1,4 @@
-import type { ArchiveWindow } from '../../archiving/archive-window.ts';
+import type { ArchiveWindow } from '../../archiving/place-watch.ts';
 import type { DrillReport } from '../../protocol/api/drill-report.ts';
 import type { Timeline } from '../../protocol/api/timeline.ts';
 import { REPORTS_MAX, type RecoveryReport } from '../../protocol/record/recovery.ts';

@@ -53,6 +53,8 @@ const surveySchema = z
     damage: z.array(z.string()),
     /** Whether the newest revision can be restored, or `null` if the survey cannot tell. */
     reachesPresent: z.boolean().nullable(),
+    /** Present if the last full backup and the log after it were found whole again after `atMs`. */
+    presentAtMs: wallMs.optional(),
     /** Present if the log before the last full backup was too long, so that only a part of it was listed. */
     isPartial: z.literal(true).optional(),
   })

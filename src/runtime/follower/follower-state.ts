@@ -1,9 +1,11 @@
 import path from 'node:path';
 import * as z from 'zod';
+import { knownVersionsSchema } from '../../archiving/catalogue-versions.ts';
 import { jsonOf } from '../../base/body.ts';
 import { describeError, hasCode } from '../../base/errors.ts';
 import { option, sentences } from '../../base/message.ts';
 import { type Ids, type StateStore, StateStoreError } from '../../base/ports.ts';
+import { createWorkQueue } from '../../base/work-queue.ts';
 import type { FollowerOptions, FollowerState } from '../../follower/follower-ports.ts';
 import { readRecordIn } from '../state/file-state-store.ts';
 
@@ -23,6 +25,7 @@ const recordSchema = z.object({
       .nullish(),
     foreignArchiveId: z.string().optional(),
     copyUncheckedSince: z.enum(['creation', 'claim']).optional(),
+    catalogues: knownVersionsSchema.optional(),
   }),
 });
 
@@ -48,11 +51,13 @@ export async function loadFollowerState(
     throw new StateStoreError('corrupt', describeError(cause), { hint });
   });
 
-  const saveState = async (follower: FollowerState): Promise<void> => {
-    // A save that has failed may still have raised the version. The lock keeps other writers out.
-    const version = (await store.load())?.version ?? null;
-    await store.save(Buffer.from(JSON.stringify({ follower })), version);
-  };
+  const inOrder = createWorkQueue();
+  const saveState = (follower: FollowerState): Promise<void> =>
+    inOrder(async () => {
+      // A save that has failed may still have raised the version. The lock keeps other writers out.
+      const version = (await store.load())?.version ?? null;
+      await store.save(Buffer.from(JSON.stringify({ follower })), version);
+    });
   if (stored === null) return { state: { id: ids.uuid(), archive: null }, saveState };
 
   const state = parseRecord(stored.bytes);

@@ -17,7 +17,7 @@ import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import { allFulls } from '../../../src/backup/restore/single-backup.ts';
 import { sealedStore } from '../../../src/backup/store/sealed-store.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
-import { planRemovals, removePlanned } from '../../../src/backup/upkeep/retention.ts';
+import { planRemovals, removalsOf, removePlanned } from '../../../src/backup/upkeep/retention.ts';
 import { storeRule } from '../../../src/backup/upkeep/stored-rule.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
@@ -106,6 +106,19 @@ describe('a loss', () => {
     };
     await prune({ ...archive, store: { ...store, remove: removeAfterListing } }, 20);
     expect([isListed, await problemsIn(archive)]).toEqual([true, []]);
+  });
+
+  test('is not what release 0.9 has pruned by the stored period, which strikes nothing out', async () => {
+    const { archive, store, lose } = await month();
+    await storeRule(archive, { keepFulls: 1, keepMs: 20 * DAY_MS }, never);
+    const plan = await planRemovals(archive, {}, backups.at(-1)?.atMs ?? 0, never);
+    const keys = (await Array.fromAsync(removalsOf(archive, plan, never))).flat();
+
+    for (const key of keys) store.objects.delete(key);
+    expect([plan.fulls.length, plan.logs.length, await problemsIn(archive)]).toEqual([9, 1, []]);
+
+    lose(nameOn(9));
+    expect(await problemsIn(archive)).toContainEqual(expect.stringContaining(nameOn(9)));
   });
 
   test('is not a backup that was withdrawn, or pruned to make room on a full disk', async () => {

@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { fullDataKey } from '../../../src/backup/format/object-keys.ts';
+import { CATALOGUE_PREFIX, fullDataKey } from '../../../src/backup/format/object-keys.ts';
 import { type Archive, beginEpoch, createArchive, type Epoch } from '../../../src/backup/log/archive.ts';
 import { revisionOf } from '../../../src/backup/log/full.ts';
 import { findAncestry, readLogs } from '../../../src/backup/restore/ancestry.ts';
@@ -98,6 +98,9 @@ function copyOf(store: MemoryArchiveStore): MemoryArchiveStore {
   return copy;
 }
 
+const dataKeysIn = ({ objects }: MemoryArchiveStore): readonly string[] =>
+  [...objects.keys()].filter((key) => !key.startsWith(CATALOGUE_PREFIX)).toSorted();
+
 fuzzTest(
   'retained data in a random archive remains restorable after every deletion',
   6,
@@ -138,7 +141,7 @@ fuzzTest(
       await retain(place, policy, { clock: { ...clock, wallMs: () => nowMs }, signal: never });
       const whole = copyOf(store);
       for (const key of keys) await whole.remove(key, never);
-      expect([...place.store.objects.keys()].toSorted()).toEqual([...whole.objects.keys()].toSorted());
+      expect(dataKeysIn(place.store)).toEqual(dataKeysIn(whole));
     }
   },
 );

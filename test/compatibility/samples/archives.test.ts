@@ -1,18 +1,25 @@
-import { existsSync, globSync } from 'node:fs';
+import { existsSync, globSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import * as z from 'zod';
 import { readSpoolFiles } from '../../../src/backup/archiver/spool-files.ts';
 import { withWaiting } from '../../../src/backup/archiver/spool-overlay.ts';
 import { openBackend } from '../../../src/backup/backend/backend.ts';
 import { listKeys } from '../../../src/backup/backend/key-list.ts';
 import { checkedDatabase } from '../../../src/backup/backend/snapshot-file.ts';
+import { enterListed } from '../../../src/backup/catalogue/listing.ts';
+import { readCatalogue } from '../../../src/backup/catalogue/stored-catalogue.ts';
+import { catalogueKey, TESTS_KEY } from '../../../src/backup/format/object-keys.ts';
 import { type Archive, loadEpoch, upgradeArchive } from '../../../src/backup/log/archive.ts';
 import { findLogEnd } from '../../../src/backup/log/log-end.ts';
 import { readReports } from '../../../src/backup/log/recovery-reports.ts';
+import { readSideDocument } from '../../../src/backup/log/side-document.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import type { RestoreTarget } from '../../../src/backup/restore/restore-target.ts';
+import { allFulls } from '../../../src/backup/restore/single-backup.ts';
 import { restoreBySplice } from '../../../src/backup/restore/splice-restore.ts';
 import { sealedStore } from '../../../src/backup/store/sealed-store.ts';
+import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { encodeFields } from '../../../src/etcd/protobuf.ts';
 import { openArchiveToChange, readArchiveKey } from '../../../src/runtime/archive/archive-place.ts';
 import { openDirectoryArchiveStore } from '../../../src/runtime/archive/directory-archive-store.ts';
@@ -105,6 +112,23 @@ describe.for(listSamples('open', 'closed', 'bucket', 'follower'))(
           await command(sample, 'backup', 'verify', `--archive=${join(sample.directory, place)}`),
         ).toContain('no problems found');
       }
+    });
+
+    test('gains a catalogue with all its backups and results, and restores the same without it', async (context) => {
+      const sample = unpackSample(context, name);
+      const archive = await open(sample);
+      const results = await readSideDocument(archive, TESTS_KEY, z.object({ record: z.unknown() }), never);
+
+      await enterListed(archive, never);
+      const { number, catalogue, earlierKeys } = await readCatalogue(archive, never);
+      expect([number, earlierKeys, catalogue.tests]).toEqual([1, [], results.document?.record ?? null]);
+      expect(catalogue.fulls).toMatchObject(
+        (await allFulls(archive, never)).map((full) => ({ name: full.name })),
+      );
+      expect((await surveyArchive(archive, never)).damaged).toEqual([]);
+
+      writeFileSync(join(sample.directory, 'archive', catalogueKey(number)), 'damaged');
+      await expectRestores(await open(sample), sample.witness.moments);
     });
 
     test('is continued in the current format, and copied', async (context) => {

@@ -45,7 +45,7 @@ async function clusterWithData(context: TestContext, ...args: readonly string[])
 
 /**
  * Returns a check that no file was added, removed or changed. The real scheduler may close its open segment, and
- * leaves signs of life.
+ * leaves signs of life and a catalogue.
  */
 async function rememberArchive({ archive, scheduler }: RealCluster): Promise<() => Promise<void>> {
   await until('the first pruning', PHASE_MS_MAX, () => globSync(`${archive}/retention/*.json`).length > 0);
@@ -54,6 +54,7 @@ async function rememberArchive({ archive, scheduler }: RealCluster): Promise<() 
     const entries = readdirSync(archive, { recursive: true, withFileTypes: true });
     const files = entries
       .filter((entry) => entry.isFile() && !/(life|watch)\.json/.test(entry.name))
+      .filter((entry) => !entry.parentPath.endsWith('/catalogue'))
       .map((entry) => join(entry.parentPath, entry.name));
     const revision = (await scheduler().view()).archive?.archivedRevision;
     return { revision, files: new Map(files.sort().map((file) => [file, readFileSync(file)])) };

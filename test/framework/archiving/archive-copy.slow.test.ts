@@ -175,6 +175,23 @@ test('the copy is pruned once a second clock confirms the time', async () => {
   expect(faults.pruned).toBe(1);
 });
 
+test('a copy that is not mounted at a restart is filled with a warning, which outlasts the next restart', async () => {
+  const { clock, second, kept, access, begin, copied, until } = setUp();
+  await copied();
+
+  let last = kept;
+  for (const meanwhile of [() => second.objects.clear(), () => undefined]) {
+    last.stop.abort();
+    await clock.during(last.done);
+    meanwhile();
+
+    last = begin({ ...last.record, generation: last.record.generation + 1 }, access);
+    const found = () => last.archiving.view().copy?.lastSurvey;
+    await until(() => found()?.reachesPresent === true);
+    expect(found()?.damage).toEqual([expect.stringContaining('it was empty')]);
+  }
+});
+
 test('a place that holds another archive is refused, and an emptied one is filled again', async () => {
   const { second, view, until, copied, codes } = setUp();
   await sampleArchive(second, 'another');
@@ -195,7 +212,7 @@ test('a place that holds another archive is refused, and an emptied one is fille
   ]);
 
   for (const key of second.objects.keys()) if (key.includes('/fulls/')) second.objects.delete(key);
-  await until(() => view().lastSurvey?.damage[0]?.includes('the full backup') === true);
+  await until(() => view().lastSurvey?.damage[0]?.startsWith('full backup') === true);
 });
 
 describe('a recovery reads the copy if the archive', () => {

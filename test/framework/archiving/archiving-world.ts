@@ -1,6 +1,8 @@
 import { onTestFinished } from 'vitest';
 import type { ArchiveAccess } from '../../../src/archiving/archive-access.ts';
+import { CatalogueVersions } from '../../../src/archiving/catalogue-versions.ts';
 import { ConfiguredArchiving } from '../../../src/framework/archiving/archiving.ts';
+import { versionsIn } from '../../../src/framework/archiving/version-log.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import { NO_RECOVERY_WORK } from '../../../src/protocol/recovery/jobs.ts';
 import type { MemberState } from '../../../src/reconcile/decision.ts';
@@ -53,6 +55,11 @@ export function world(store: MemoryArchiveStore = createMemoryArchiveStore()) {
   const clock: VirtualClock = createVirtualClock({ settleTurns: 30 });
   const member: FakeMember = createFakeMember();
   let ids = 0;
+  const entries: string[] = [];
+  const stateLog = {
+    read: async () => entries,
+    append: async (_: string, entry: string) => void entries.push(entry),
+  };
   const begin = (first: ClusterRecord, changes: Partial<ArchiveAccess> = {}, passMs = PASS_MS): Kept => {
     const stop = new AbortController();
     onTestFinished(() => stop.abort());
@@ -72,6 +79,7 @@ export function world(store: MemoryArchiveStore = createMemoryArchiveStore()) {
     };
     const archiving = new ConfiguredArchiving({
       access,
+      versions: new CatalogueVersions(versionsIn(stateLog)),
       clock,
       ids: {
         uuid: () => {

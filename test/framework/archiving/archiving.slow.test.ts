@@ -197,6 +197,9 @@ describe('an archive that is not ours', () => {
 
     const kept = begin({ ...before.record, generation: 2 });
     await clock.runUntil(state(kept, 'following'), 60_000);
+    await clock.advance(10_000);
+    member.write(3);
+    await archived(kept);
     const segments = [...store.objects.keys()].filter((key) => key.includes('/log/'));
     store.objects.delete(segments.toSorted().at(-1) ?? expect.unreachable());
     member.write(3);
@@ -205,7 +208,7 @@ describe('an archive that is not ours', () => {
     expect(kept.told).toContainEqual(expect.stringMatching(/archiving has stopped.*lacks what was written/));
     await clock.advance(120_000);
     expect(kept.archiving.view().lastSurvey?.damage).toEqual([
-      expect.stringContaining('lacks what was written'),
+      expect.stringContaining('no longer reached revision'),
     ]);
     const { revisions } = await logOf(store);
     expect(shown(revisions)).toEqual(shown(sampleRevisions(2n, member.revision)));

@@ -136,10 +136,10 @@ test('damaged results are not trusted, and a test replaces them', async () => {
   for (const key of store.objects.keys())
     if (key.startsWith(CATALOGUE_PREFIX)) store.objects.set(key, Buffer.from('{'));
   await restart();
-  expect(codes()).toEqual(['archive-untested']);
+  expect(codes()).toEqual(['archive-damaged', 'archive-untested']);
   await clock.advance(2 * MINUTE_MS);
   await restart();
-  expect(codes()).toEqual([]);
+  expect(codes()).toEqual(['archive-damaged']);
 });
 
 test.for([

@@ -14,6 +14,7 @@ import {
 } from './etcd-events.ts';
 import { FollowerProcess } from './follower-process.ts';
 import type { FollowerWorld } from './follower-world.ts';
+import { LOSS_FAULTS } from './loss-faults.ts';
 import { OUTAGE_FAULTS } from './outage-faults.ts';
 
 /** What the followers suffer meanwhile. */
@@ -72,6 +73,7 @@ export async function pushOutBackups(world: FollowerWorld): Promise<void> {
 export const FOLLOWER_FAULTS: Readonly<Record<string, Fault>> = {
   'etcd changes': changeEtcd,
   ...OUTAGE_FAULTS,
+  ...LOSS_FAULTS,
 
   'restore behind a compaction': async (world) => {
     const { etcd, random } = world;

@@ -112,6 +112,24 @@ const BUGS: readonly Mutant[] = [
       },
     },
   },
+  {
+    name: 'pruned-not-struck-out',
+    about: 'a pruning leaves its backups in the catalogue, so that they pass for lost (F9)',
+    fault: 'backup deleted',
+    replace: { 'src/backup/catalogue/pruned.ts': { withoutPruned: () => (catalogue) => catalogue } },
+  },
+  {
+    name: 'deleted-looks-pruned',
+    about: 'an entry without its object is no loss (F9)',
+    fault: 'backup deleted',
+    replace: { 'src/backup/catalogue/losses.ts': { findLosses: () => () => Promise.resolve([]) } },
+  },
+  {
+    name: 'catalogue-version-forgotten',
+    about: 'a service does not find the version that it has remembered of a catalogue (F9)',
+    fault: 'archive goes back',
+    replace: { 'src/archiving/catalogue-versions.ts': { isSame: () => () => false } },
+  },
 ];
 
 export const FOLLOWER_MUTANTS: readonly Mutant[] = BUGS.map((bug) => ({ ...bug, scenario: 'follower' }));

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
-import { watchPlace } from '../../../src/archiving/archive-window.ts';
-import { HOUR_MS } from '../../../src/base/duration.ts';
+import { CatalogueVersions } from '../../../src/archiving/catalogue-versions.ts';
+import { PlaceWatch } from '../../../src/archiving/place-watch.ts';
 import { Passes } from '../../../src/framework/archiving/passes.ts';
+import { silentLogger } from '../../silent-logger.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { sampleArchive } from '../sample-view.ts';
 
@@ -12,14 +13,12 @@ function startWorld(takesMs: number, outcome: 'fails' | 'succeeds') {
     view: sampleArchive(),
     surveys: 0,
     clock,
-    open: () => window(),
-    tick: () => tick(),
-    noteLoss: (problem: string) => noteLoss(problem),
-    damage: (): readonly string[] | undefined => published()?.damage,
-    problem: (): string | null | undefined => published()?.problem,
+    open: (): Promise<unknown> => watch.window(),
+    tick: (): void => void watch.tick(),
+    problem: (): string | null | undefined => watch.published()?.problem,
     refreshFor: async (ms: number): Promise<number> => {
       for (let passed = 0; passed < ms; passed += 3_000) {
-        void window();
+        void watch.window();
         await clock.advance(3_000);
       }
       return world.surveys;
@@ -31,9 +30,17 @@ function startWorld(takesMs: number, outcome: 'fails' | 'succeeds') {
     if (outcome === 'fails') throw new Error('no answer');
     return null;
   };
-  const shared = { passes: new Passes(() => undefined), clock, ended: new AbortController().signal };
-  const { window, tick, noteLoss, published } = watchPlace({
-    place: { open },
+  const versions = new CatalogueVersions({ load: async () => [], save: async () => undefined });
+  const shared = {
+    passes: new Passes(() => undefined),
+    versions,
+    pace: undefined,
+    log: silentLogger,
+    clock,
+    ended: new AbortController().signal,
+  };
+  const watch = new PlaceWatch({
+    place: { open, access: { location: 'there' } },
     progress: () => world.view,
     shared,
   });
@@ -61,17 +68,6 @@ test('a survey that an outage has failed is no problem after the outage, and is 
   world.tick();
   await world.clock.advance(2_500);
   expect([world.surveys, world.problem()]).toEqual([2, 'no answer']);
-});
-
-test('a loss is reported for a day', async () => {
-  const world = startWorld(1, 'fails');
-  await world.refreshFor(3_000);
-  world.noteLoss('a file was missing');
-
-  await world.clock.advance(23 * HOUR_MS);
-  expect(world.damage()).toEqual([expect.stringContaining('a file was missing')]);
-  await world.clock.advance(HOUR_MS);
-  expect(world.damage()).toEqual([]);
 });
 
 test('a survey that fails at once is repeated every minute', async () => {
