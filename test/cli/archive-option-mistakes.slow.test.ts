@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, type TestContext, test, vi } from 'vitest';
+import { commandWithRaise } from '../../src/cli/backup/restore-command.ts';
 import { applyDirectory } from '../../src/cli/common/directory-defaults.ts';
 import { pathOf } from '../../src/cli/common/directory-uses.ts';
 import { variableOf } from '../../src/protocol/options/options.ts';
@@ -67,16 +68,16 @@ async function resolve(context: TestContext, line: string, { flag = {}, variable
 
   const program = await loadProgram();
   const write = vi.spyOn(process.stderr, 'write').mockClear().mockReturnValue(true);
-  let options: Record<string, unknown> = {};
+  let running = program;
   for (const command of descendantsOf(program))
     command.action(() => {
-      options = command.opts();
+      running = command;
     });
 
   await program
     .hook('preAction', (_, command) => applyDirectory(command))
     .parseAsync(words, { from: 'user' });
-  return { options, said: write.mock.calls.join('') };
+  return { running, options: running.opts<Record<string, unknown>>(), said: write.mock.calls.join('') };
 }
 
 test('the table has every command that opens an archive', async () => {
@@ -194,6 +195,14 @@ test.for(['archive', 'scheduler'])(
     await expect(refusal).rejects.toThrow(`${variableOf(name)} must not be empty`);
   },
 );
+
+test('a restore for other hosts spells out the key that a variable names', async (context) => {
+  const variable = { archive: OURS, 'archive-key-file': '/key' };
+  const { running } = await resolve(context, 'restore', { variable });
+
+  const printed = commandWithRaise(running, { kind: 'head' }, { epoch: 1, revision: 5n }, 9n);
+  expect(printed).toContain(`--archive ${OURS} --key-file /key`);
+});
 
 describe('backup undo', () => {
   const line = 'backup undo /key --to=1';

@@ -53,9 +53,10 @@ function commandWith(typed: Command, chosen: readonly string[], options: readonl
   return `${program} restore ${lineOf([...chosen, ...words])}`;
 }
 
-/** Another host's shell may lack the variable that leads to the backups. */
+/** Another host's shell may lack the variables that lead to the backups and open them. */
 function isGiven(typed: Command, option: Option): boolean {
   const source = typed.getOptionValueSource(option.attributeName());
   const leading = typed.getOptionValue('config') === undefined ? 'archive' : 'config';
-  return source === 'cli' || (source === 'env' && option.name() === leading);
+  const isAccess = option.short?.startsWith('--archive-') === true;
+  return source === 'cli' || (source === 'env' && (isAccess || option.name() === leading));
 }
