@@ -49,3 +49,14 @@ export async function describeEarlierEpoch(
       : ` It reached revision ${last.revision}. Epoch ${setBack.epoch} started lower again, and ended at revision ${setBack.revision}.`;
   return `${describeFreshStart(archive, start)} For the data from before, use --epoch ${last.epoch}.${remark}`;
 }
+
+/** Names the ancestor that has this revision, if a restore or a recovery has discarded it. */
+export function describeDiscarded({ branches }: Ancestry, revision: bigint | null): string | null {
+  const branch = branches.findLast(
+    ({ limit, end }) => revision !== null && end !== null && limit < revision && revision <= end.lastRevision,
+  );
+  if (branch === undefined) return null;
+
+  const { epoch } = branch.epoch.document;
+  return `The writes of epoch ${epoch} after revision ${branch.limit} were discarded. For those, use --epoch ${epoch}.`;
+}

@@ -19,7 +19,7 @@ import {
   withHoles,
 } from './ancestry.ts';
 import type { RestoreProgram } from './data-directory.ts';
-import { describeEarlierEpoch } from './earlier-epochs.ts';
+import { describeDiscarded, describeEarlierEpoch } from './earlier-epochs.ts';
 import { findGapAfter } from './gap-at-time.ts';
 import { ambiguous, certainEpochAt, refuseUnwatched } from './inexact-time.ts';
 import { timeOfLastWrite } from './last-write.ts';
@@ -356,7 +356,8 @@ async function unreachable(
   const nearest = isInGap
     ? `${nearestText(pointText(before.to, before.toMs), ranges[ranges.indexOf(before) + 1])} `
     : '';
-  const earlier = await describeEarlierEpoch(archive, ancestry, signal);
+  const earlier =
+    describeDiscarded(ancestry, revision) ?? (await describeEarlierEpoch(archive, ancestry, signal));
   const otherwise = earlier === null ? '' : ` ${earlier}`;
   return new RestoreError(
     'unreachable',

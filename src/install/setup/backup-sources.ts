@@ -10,7 +10,6 @@ import { sealedStore } from '../../backup/store/sealed-store.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { runningClock } from '../../base/running-clock.ts';
-import type { FollowerState } from '../../follower/follower-ports.ts';
 import { UNIT_STATE_DIR } from '../../protocol/options/follower-options.ts';
 import { type PlacePrefix, placeValuesOf } from '../../protocol/stores/place-options.ts';
 import {
@@ -29,6 +28,8 @@ import { ownPlacesAt, readLocations } from './command-defaults.ts';
 
 /** The command's location, with what the directory has added to it. */
 type Given = ArchiveLocation & { readonly config?: string };
+
+type FollowerState = NonNullable<Awaited<ReturnType<typeof readFollowerState>>>;
 
 interface Configured {
   readonly first: ArchiveLocation;
