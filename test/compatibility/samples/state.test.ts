@@ -26,7 +26,15 @@ import { frameworkNodes } from '../../../src/zookeeper/nodes.ts';
 import { silentLogger as log } from '../../silent-logger.ts';
 import { createMemoryZooKeeper } from '../../sim/memory-zookeeper.ts';
 import { clock } from '../../wait.ts';
-import { isAtLeast, listSamples, type Sample, type SeenCluster, unpackSample } from './sample.ts';
+import {
+  isAtLeast,
+  KINDS,
+  kindsOf,
+  listSamples,
+  type Sample,
+  type SeenCluster,
+  unpackSample,
+} from './sample.ts';
 
 /** The second line of a state file. */
 const jsonIn = (content: Buffer | string): Record<string, unknown> =>
@@ -116,10 +124,13 @@ describe.for(listSamples('open'))('the state directory of release $release', (na
   });
 });
 
-async function fillZooKeeper(
-  context: TestContext,
-  nodes: Readonly<Record<string, string>>,
-): Promise<ZooKeeperStateStoreOptions> {
+type Nodes = Readonly<Record<string, string>>;
+
+const readNodes = (directory: string): Nodes =>
+  JSON.parse(readFileSync(join(directory, 'zookeeper.json'), 'utf8'));
+const recordIn = (nodes: Nodes): Buffer => Buffer.from(nodes['/sample/etcd/record'] ?? '', 'base64');
+
+async function fillZooKeeper(context: TestContext, nodes: Nodes): Promise<ZooKeeperStateStoreOptions> {
   const { zooKeeper } = createMemoryZooKeeper(clock).client({ timeoutMs: 600_000 });
   context.onTestFinished(() => zooKeeper.close());
 
@@ -133,11 +144,11 @@ test.for(listSamples('closed'))(
   async (name, context) => {
     const sample = unpackSample(context, name);
     const pathOf = (file: string): string => join(sample.directory, file);
-    const nodes: Record<string, string> = JSON.parse(readFileSync(pathOf('zookeeper.json'), 'utf8'));
+    const nodes = readNodes(sample.directory);
     const shared = await fillZooKeeper(context, nodes);
     const store = createZooKeeperStateStore(shared);
 
-    const content = Buffer.from(nodes['/sample/etcd/record'] ?? '', 'base64');
+    const content = recordIn(nodes);
     const record = await expectWholeRecord(store, content, sample.witness.clusters?.['zookeeper']);
     await expectVolumes(sample, record);
 
@@ -201,3 +212,25 @@ test.for(listSamples('follower'))(
     });
   },
 );
+
+test('every earlier release has all its samples', () => {
+  const changelog = readFileSync(join(import.meta.dirname, '../../../CHANGELOG.md'), 'utf8');
+  const headings = [...changelog.matchAll(/^## (\S+)/gm)].map(([, heading = '']) => heading);
+  // The first heading is that of this commit, which cannot have samples of itself.
+
+  const wanted = headings.slice(1).flatMap((release) => kindsOf(release).map((kind) => ({ release, kind })));
+  expect(listSamples(...KINDS)).toEqual(expect.arrayContaining(wanted));
+});
+
+test('the samples have a record of each schema that a release has written', (context) => {
+  const schemas = listSamples('open', 'closed').flatMap((name) => {
+    const { directory } = unpackSample(context, name);
+    const contents =
+      name.kind === 'open'
+        ? globSync(join(directory, '*/record')).map((file) => readFileSync(file))
+        : [recordIn(readNodes(directory))];
+    return contents.map((content) => jsonIn(content)['schemaVersion']);
+  });
+
+  expect(schemas).toEqual(expect.arrayContaining([3, 4, 5, 6, 7, 8, 9, 10]));
+});
