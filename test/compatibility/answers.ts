@@ -171,6 +171,8 @@ function missingFields(before: unknown, now: unknown, path = ''): readonly strin
   }
   // The keys inside each counter depend on which events have occurred, so they are not compared.
   if (before === null || now === null || /^\.counters\./.test(path)) return [];
+  // The diagnostics list only the options that have a value. surface.test.ts compares the names of all.
+  if (path === '.options') return [];
   if (typeof before !== typeof now || Array.isArray(before) !== Array.isArray(now)) return [path];
   if (!isObject(before) || !isObject(now)) return [];
   return Object.entries(before).flatMap(([name, inner]) =>

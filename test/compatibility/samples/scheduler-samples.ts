@@ -95,11 +95,19 @@ export async function writeClosed(shop: Workshop): Promise<Seen> {
 
   const spooled = await shop.spoolMoment(cluster);
   const clusters = { zookeeper: await cluster.observe() };
-  shop.write('zookeeper.json', JSON.stringify(await listNodes(zooKeeper.port, '/sample')));
-  for (const name of ['zookeeper.json', 'state', 'keys']) shop.keep(name);
+  for (const name of ['state', 'keys']) shop.keep(name);
   if (shop.isSince('0.4')) shop.keep('copy');
   cluster.keepVolumes();
   await cluster.keepProxy();
+
+  // Of this release's features, only a forced rotation needs its newest schema.
+  if (shop.release === '0.4') {
+    await cluster.start();
+    await cluster.command('tls', 'rotate-ca', '--force');
+    await cluster.stop();
+  }
+
+  shop.write('sample/zookeeper.json', JSON.stringify(await listNodes(zooKeeper.port, '/sample')));
   return { moments: [moment], spooled, clusters };
 }
 
