@@ -14,30 +14,6 @@ export interface Release {
   readonly commit: string;
 }
 
-export const FIRST: Release = { name: '0.1', commit: '8230d15' };
-/** The oldest release that a cluster can be rolled back to. */
-export const PREVIOUS: Release = {
-  name: '0.2',
-  commit: '8c785a3a',
-};
-/** The first release that can close a cluster. */
-export const WITH_TLS: Release = { name: '0.3', commit: 'c6a646a7' };
-/** The first release with archive format 2, and with a copy. */
-export const WITH_COPY: Release = { name: '0.4', commit: '1c75a9cb' };
-/** The last release that logs a lease's TTL before its first key. */
-export const WITH_TTLS_FIRST: Release = {
-  name: '0.5',
-  commit: '15a430b9',
-};
-/** The first release with `init` and `start`, pins and thinned backups. */
-export const WITH_START: Release = { name: '0.6', commit: 'dd117a49' };
-/** The first release whose units restrict their services. */
-export const WITH_RESTRICTED_UNITS: Release = {
-  name: '0.7',
-  commit: '0cec35f0',
-};
-/** The first release with `backup follow`. */
-export const WITH_FOLLOWER: Release = { name: '0.8', commit: 'e1ad5607' };
 /** The last release whose scheduler creates an open cluster by default. */
 export const OPEN_BY_DEFAULT: Release = {
   name: '0.9',
