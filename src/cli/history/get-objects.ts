@@ -1,6 +1,5 @@
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
-import { readEncryptionConfig } from '../../runtime/history/encryption-config.ts';
 import type { GivenScope } from '../../undo/history/history.ts';
 import { decodeObject } from '../../undo/kubernetes/decode.ts';
 import type { Decryption } from '../../undo/kubernetes/decryption.ts';
@@ -8,6 +7,7 @@ import { type JsonObject, objectsAt } from '../../undo/kubernetes/exact-json.ts'
 import { isMadeByCluster, removeAssigned } from '../../undo/kubernetes/export.ts';
 import { objectKeyOf } from '../../undo/kubernetes/keys.ts';
 import { keyText } from '../../undo/kubernetes/names.ts';
+import { readDecryption } from './decryption-flag.ts';
 import type { GetFlags, ObjectFlags, ObjectFormatName } from './history-flags.ts';
 import { OBJECT_FORMAT, type ObjectFormat } from './object-formats.ts';
 import { remarkOnAbsent, type SelectedKeys, withSelectedKeys } from './selected-keys.ts';
@@ -24,8 +24,7 @@ export async function printObjects(
   flags: GetFlags,
 ): Promise<void> {
   // A mistake in this file should not show only after a long read.
-  const file = flags.encryptionProviderConfig;
-  const decryption = file === undefined ? null : await readEncryptionConfig(file);
+  const decryption = await readDecryption(flags);
 
   await withSelectedKeys(given, flags, async (selected) => {
     const { keys, scope, point } = selected;
@@ -66,6 +65,8 @@ async function* decoded(
 
     if (result.unknownFields.length > 0)
       report(entry.key, `lacks fields that this release does not know: ${result.unknownFields.join(', ')}`);
+    for (const metadata of objectsAt(result.object, 'metadata'))
+      metadata['resourceVersion'] = String(entry.modRevision);
     yield result.object;
   }
 

@@ -13,11 +13,16 @@ export interface HistoryFlags extends ArchiveFlags {
   readonly epoch?: number;
   readonly workDir?: string;
   readonly values?: true;
+  readonly encryptionProviderConfig?: string;
 }
 export interface LogFlags extends HistoryFlags {
   readonly from?: string;
   readonly to: string;
   readonly summary?: true;
+  readonly edits?: true;
+}
+export interface DiffFlags extends HistoryFlags {
+  readonly all?: true;
 }
 export const FORMATS = ['simple', 'json', 'fields', 'protobuf'] as const;
 export interface FormatFlags extends Pick<HistoryFlags, 'json' | 'values'> {
@@ -31,7 +36,6 @@ export interface ObjectFlags {
   readonly output?: ObjectFormatName;
   readonly export?: true;
   readonly showManagedFields?: true;
-  readonly encryptionProviderConfig?: string;
 }
 export interface GetFlags extends HistoryFlags, FormatFlags, ObjectFlags {
   readonly at: string;

@@ -11,8 +11,10 @@ import { forReader } from '../common/reader.ts';
 import { addConnectionOptions } from '../common/scheduler-flags.ts';
 import { addFollowerExample } from '../help/follower-examples.ts';
 import { addGroup, SHARED_HEADINGS } from '../help/headings.ts';
+import { decryptionOption } from './decryption-flag.ts';
 import { addEndpointOptions } from './endpoint-flags.ts';
 import {
+  type DiffFlags,
   FORMATS,
   type FormatFlags,
   type GetFlags,
@@ -26,7 +28,7 @@ const VALUES = 'Show the values too. They may be secrets';
 
 /** Registers `backup log`, `get`, `diff` and `undo`. */
 export function registerHistory(backup: Command): void {
-  const log = addFollowerExample(addScope(backup.command('log'), 'default: all keys'), 'log')
+  const log = addFollowerExample(addWorkDir(addScope(backup.command('log'), 'default: all keys')), 'log')
     .description('List the changes between two moments')
     .option(
       '--from <moment>',
@@ -38,7 +40,14 @@ export function registerHistory(backup: Command): void {
       '--summary',
       'Count the changes by time and prefix, and show the largest deletions and the latest edits',
     )
+    .addOption(
+      new Option(
+        '--edits',
+        'List only what people and deployment tools have done to Kubernetes objects, with the program and the fields',
+      ).conflicts('summary'),
+    )
     .addOption(new Option('--values', VALUES).conflicts('summary'))
+    .addOption(decryptionOption())
     .action(async (key: Buffer | undefined, flags: LogFlags) => {
       await (await import('./log.ts')).printLog(scopeOf(log, key, flags) ?? everything(flags), flags);
     });
@@ -57,9 +66,13 @@ export function registerHistory(backup: Command): void {
     .argument('<from>', MOMENT, parseMoment)
     .argument('<to>', 'Another such moment', parseMoment);
   addWorkDir(addScope(diff, 'default: all keys'))
-    .description('List the keys that were created, changed and deleted from one moment to another')
+    .description(
+      'List the keys that were created, changed and deleted from one moment to another, and the fields of Kubernetes objects',
+    )
     .option('--values', VALUES)
-    .action(async (from: string, to: string, key: Buffer | undefined, flags: HistoryFlags) => {
+    .option('--all', 'Also list Events, Leases, and objects of which only the status differs')
+    .addOption(decryptionOption())
+    .action(async (from: string, to: string, key: Buffer | undefined, flags: DiffFlags) => {
       await (await import('./diff.ts')).printDiff(
         scopeOf(diff, key, flags) ?? everything(flags),
         [from, to],
@@ -105,12 +118,6 @@ function addObjectFormats(command: Command): Command {
       command.addOption(option.long === '--output' ? option : option.implies({ output: 'yaml' }));
     }
   });
-}
-
-function decryptionOption(): Option {
-  const about =
-    'kube-apiserver’s file of that name, or our package’s encryption.key, to show encrypted objects';
-  return new Option('--encryption-provider-config <file>', about).argParser(parsePath);
 }
 
 function registerUndo(undo: Command): void {

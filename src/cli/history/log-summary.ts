@@ -5,6 +5,7 @@ import { DAY_MS, formatDuration, MINUTE_MS } from '../../base/duration.ts';
 import { readStoredFollowOptions } from '../../runtime/follower/follower-config.ts';
 import { type HistoryItem, historyUpTo, type Period } from '../../undo/history/changes.ts';
 import type { FoundScope, History } from '../../undo/history/history.ts';
+import { type EditMeans, withDetails } from '../../undo/summary/read-edits.ts';
 import { type Conclusions, type Interval, Summary, type UnwatchedSpan } from '../../undo/summary/summary.ts';
 import { knownCircumstances } from '../common/advised-options.ts';
 import { textOf } from '../common/text-layout.ts';
@@ -20,6 +21,7 @@ interface Context
     Pick<FoundScope, 'selection' | 'etcdPrefixes'> {
   readonly period: Period;
   readonly flags: LogFlags;
+  readonly means: EditMeans;
 }
 
 type Row =
@@ -94,7 +96,11 @@ async function* rowsOf(
 
   const last = summary.endInterval();
   if (last !== null) yield { kind: 'interval', ...last };
-  yield { kind: 'conclusions', ...summary.finish(flags.prefix === undefined && flags.object === undefined) };
+  const conclusions = summary.finish(flags.prefix === undefined && flags.object === undefined);
+  // While a deletion is under way, seconds cost volumes.
+  const isUrgent = conclusions.accidents.some(({ underWay }) => underWay.length > 0);
+  const edits = isUrgent ? conclusions.edits : await withDetails(conclusions.edits, context, context.means);
+  yield { kind: 'conclusions', ...conclusions, edits };
 }
 
 async function* jsonOf(

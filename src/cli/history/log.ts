@@ -6,7 +6,7 @@ import {
 } from '../../backup/restore/earlier-epochs.ts';
 import { parseTarget, writeTimeText } from '../../backup/restore/restore-target.ts';
 import { bytesText } from '../../base/printable-text.ts';
-import { readingOf } from '../../runtime/history/history.ts';
+import { readingOf, withHistory } from '../../runtime/history/history.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import {
   type HistoryItem,
@@ -16,8 +16,13 @@ import {
   type Reading,
 } from '../../undo/history/changes.ts';
 import { beginsEarlier, earlierPeriods } from '../../undo/history/earlier-periods.ts';
-import { findScope, type GivenScope } from '../../undo/history/history.ts';
+import { findScope, type GivenScope, type History } from '../../undo/history/history.ts';
+import type { LoggedEdit } from '../../undo/summary/edit-log.ts';
+import { type EditMeans, readEdits } from '../../undo/summary/read-edits.ts';
 import { readBackups } from '../backup/read-backups.ts';
+import { printNote } from '../common/output.ts';
+import { readDecryption } from './decryption-flag.ts';
+import { editJson, editLine } from './edit-text.ts';
 import type { LogFlags } from './history-flags.ts';
 import { breakJson, breakText } from './history-text.ts';
 import { summaryOf } from './log-summary.ts';
@@ -39,17 +44,30 @@ interface FreshStart {
   readonly earlier: number;
 }
 
-type Item = HistoryItem | FreshStart;
+type Item = HistoryItem | LoggedEdit | FreshStart;
+type PeriodReader = (period: Period) => AsyncGenerator<HistoryItem | LoggedEdit>;
 
-/** Runs `etcd-mesos backup log`. It needs no temporary files, so a signal may simply end it. */
+/** Runs `etcd-mesos backup log`. Its temporary files have no name, so a signal may simply end it. */
 export async function printLog(given: GivenScope, flags: LogFlags): Promise<void> {
   const { signal } = new AbortController();
   const wish = { moments: momentsOf([flags.to, flags.from], flags) };
 
-  await readBackups(flags, wish, signal, (backups) => printPeriod(readingOf(backups, signal), given, flags));
+  const control = { workDir: flags.workDir, onProgress: (): void => {}, onNote: printNote, signal };
+  const decryption = await readDecryption(flags);
+
+  await readBackups(flags, wish, signal, (backups) => {
+    const withFiles = <T>(use: (history: History) => Promise<T>): Promise<T> =>
+      withHistory(backups, control, use);
+    return printPeriod(readingOf(backups, signal), given, flags, { withFiles, decryption });
+  });
 }
 
-async function printPeriod(reading: Reading, given: GivenScope, flags: LogFlags): Promise<void> {
+async function printPeriod(
+  reading: Reading,
+  given: GivenScope,
+  flags: LogFlags,
+  means: EditMeans,
+): Promise<void> {
   const [from, to] = [flags.from === undefined ? null : parseTarget(flags.from), parseTarget(flags.to)];
   await remarkOnEpochs(reading, [flags.to, flags.from], flags);
 
@@ -61,11 +79,17 @@ async function printPeriod(reading: Reading, given: GivenScope, flags: LogFlags)
   if (flags.summary === true) {
     const found = await findScope(given, reading, { ancestry, revision: last, needsPrefixes: true });
     const items = historyOf(period, found.selection, reading);
-    await printAll(summaryOf(items, { ...reading, ...found, period, flags }));
+    await printAll(summaryOf(items, { ...reading, ...found, period, flags, means }));
   } else {
     const earlier = flags.epoch === undefined ? await earlierPeriods(period, from, nowMs, reading) : [];
-    const items = itemsOf([...earlier, period], given, reading);
-    await printAll(flags.json === true ? jsonArray(jsonOf(items, flags)) : linesOf(items, reading, flags));
+    const print = async (itemsIn: PeriodReader): Promise<void> => {
+      const items = itemsOf([...earlier, period], itemsIn);
+      await printAll(flags.json === true ? jsonArray(jsonOf(items, flags)) : linesOf(items, reading, flags));
+    };
+
+    if (flags.edits === true)
+      await means.withFiles((history) => print((each) => editsIn(each, given, history, means)));
+    else await print((each) => changesIn(each, given, reading));
   }
   await remarkOnEnd(reading, { ancestry, revision: last });
 
@@ -73,21 +97,32 @@ async function printPeriod(reading: Reading, given: GivenScope, flags: LogFlags)
   if (hint !== null) remark(hint);
 }
 
-async function* itemsOf(
-  periods: readonly Period[],
+async function* changesIn(period: Period, given: GivenScope, reading: Reading): AsyncGenerator<HistoryItem> {
+  const { ancestry, last: revision } = period;
+  const { selection } = await findScope(given, reading, { ancestry, revision, needsPrefixes: false });
+  yield* historyOf(period, selection, reading);
+}
+
+async function* editsIn(
+  period: Period,
   given: GivenScope,
-  reading: Reading,
-): AsyncGenerator<Item> {
+  history: History,
+  means: EditMeans,
+): ReturnType<PeriodReader> {
+  const { ancestry, last: revision } = period;
+  const found = await findScope(given, history, { ancestry, revision, needsPrefixes: true });
+  yield* readEdits(period, { ...found, history, decryption: means.decryption, readsBackup: true });
+}
+
+async function* itemsOf(periods: readonly Period[], itemsIn: PeriodReader): AsyncGenerator<Item> {
   let earlier: number | null = null;
 
   for (const period of periods) {
-    const { ancestry, last } = period;
-    const { selection } = await findScope(given, reading, { ancestry, revision: last, needsPrefixes: false });
-
+    const { ancestry } = period;
     const start = findFreshStart(ancestry);
     if (earlier !== null && start !== null) yield { kind: 'freshStart', ...start, earlier };
 
-    for await (const item of historyOf(period, selection, reading)) {
+    for await (const item of itemsIn(period)) {
       // What came before this epoch's log has just been listed.
       if (earlier === null || item.kind !== 'gap' || !item.isBeforeLog) yield item;
     }
@@ -97,6 +132,10 @@ async function* itemsOf(
 
 async function* jsonOf(items: AsyncIterable<Item>, { values }: LogFlags): AsyncGenerator<object> {
   for await (const item of items) {
+    if (item.kind === 'edit') {
+      yield editJson(item, values === true);
+      continue;
+    }
     if (item.kind !== 'changes') {
       yield item.kind === 'freshStart' ? item : breakJson(item);
       continue;
@@ -118,7 +157,7 @@ async function* jsonOf(items: AsyncIterable<Item>, { values }: LogFlags): AsyncG
 async function* linesOf(
   items: AsyncIterable<Item>,
   { archive }: Reading,
-  { values }: LogFlags,
+  { values, edits }: LogFlags,
 ): AsyncGenerator<string> {
   let isEmpty = true;
   /** Formatting a time is slow, and many revisions can share one. */
@@ -126,6 +165,11 @@ async function* linesOf(
   for await (const item of items) {
     if (item.kind === 'freshStart') {
       yield `-- ${describeFreshStart(archive, item)}\n-- To use a revision from above, add --epoch ${item.earlier}.\n`;
+      continue;
+    }
+    if (item.kind === 'edit') {
+      isEmpty = false;
+      yield editLine(item, values === true);
       continue;
     }
     if (item.kind !== 'changes') {
@@ -142,5 +186,5 @@ async function* linesOf(
       yield `${lead}  ${change}  ${bytesText(key)}${shown}\n`;
     }
   }
-  if (isEmpty) yield 'The archive has no changes of these keys in this period.\n';
+  if (isEmpty) yield `The archive has no ${edits ? 'edits' : 'changes'} of these keys in this period.\n`;
 }

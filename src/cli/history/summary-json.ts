@@ -3,6 +3,7 @@ import type { ObjectKey } from '../../undo/kubernetes/keys.ts';
 import { nameObject, objectArgument } from '../../undo/kubernetes/names.ts';
 import { rootObjects } from '../../undo/summary/accidents.ts';
 import type { Conclusions, ListedAccident, ListedDeletion } from '../../undo/summary/summary.ts';
+import { fieldsJson } from './field-text.ts';
 import { bytesField } from './stream-output.ts';
 import type { SummaryCommands } from './summary-commands.ts';
 import { retainCommands } from './volume-patches.ts';
@@ -54,6 +55,8 @@ export function* conclusionsJson(
       revision,
       key: object.key,
       object: argumentOf(object),
+      manager: edit.manager ?? undefined,
+      ...fieldsJson(edit.changes ?? null, false),
       command: commands.forEdit(edit),
     };
   }
@@ -70,7 +73,7 @@ function extentJson(deletion: ListedDeletion | ListedAccident): object {
   };
 }
 
-function argumentOf(object: ObjectKey): string | null {
+export function argumentOf(object: ObjectKey): string | null {
   const name = nameObject(object);
   return name && objectArgument(name);
 }

@@ -8,6 +8,7 @@ import { type Accident, rootObjects } from '../../undo/summary/accidents.ts';
 import type { Deletion } from '../../undo/summary/deletions.ts';
 import type { Edit } from '../../undo/summary/edits.ts';
 import type { Conclusions, ListedAccident } from '../../undo/summary/summary.ts';
+import { fieldsText } from './field-text.ts';
 import { countKinds, namesByKind } from './object-lists.ts';
 import type { SummaryCommands } from './summary-commands.ts';
 import { PROTECT_FIRST, retainCommands } from './volume-patches.ts';
@@ -25,6 +26,7 @@ const OUTCOMES: Readonly<Record<NonNullable<Accident['outcome']>, string>> = {
 const REVERSALS = { undone: OUTCOMES.undone, undo: 'back to an earlier value' };
 const NAMES_IN_HEADING = 2;
 const NAMES_PER_KIND = 30;
+const FIELDS_MAX = 5;
 
 export function conclusionLines(
   { accidents, unlisted, edits }: Conclusions,
@@ -53,7 +55,7 @@ export function conclusionLines(
     lines.push('', 'The latest edits. A command also reverts the later edits of its object:');
   for (const edit of changes) {
     const command = commands.forEdit(edit);
-    lines.push('', `  ${editText(edit)}`);
+    lines.push('', `  ${editText(edit)}`, `  ${detailsText(edit)}`);
     if (command !== null) lines.push(`  ${printable(command)}`);
   }
 
@@ -74,6 +76,13 @@ function editText(edit: Edit): string {
   const { object, revision, reversal } = edit;
   const label = reversal === null ? '' : ` (${REVERSALS[reversal]})`;
   return `${printable(objectText(object))} ${whenText('at', edit)}, revision ${revision}${label}`;
+}
+
+function detailsText({ manager, changes }: Edit): string {
+  if (!changes) return 'For its fields, see backup log --edits.';
+
+  const fields = fieldsText(changes, false, FIELDS_MAX);
+  return manager ? `${printable(manager)} changed ${fields}` : `changed ${fields}`;
 }
 
 function accidentLines(

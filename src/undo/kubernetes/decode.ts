@@ -20,30 +20,31 @@ export interface Undecoded {
   readonly isEncrypted: boolean;
 }
 
-type Stored = Pick<Entry, 'key' | 'value' | 'modRevision'>;
+export type Stored = Pick<Entry, 'key' | 'value'>;
 
 const CBOR = Buffer.of(0xd9, 0xd9, 0xf7);
 
+/** The object lacks its `resourceVersion`, which is etcd's revision. */
 export function decodeObject(entry: Stored, decryption: Decryption | null): DecodedObject | Undecoded {
-  const keyName = encryptionKeyOf(entry.value);
-  if (keyName === null) return decodePlain(entry.value, entry.modRevision);
+  const value = plainValueOf(entry, decryption);
+  const keyName = encryptionKeyOf(value);
+  if (keyName === null) return decodePlain(value);
 
-  const refuse = (rest: string): Undecoded => ({
-    problem: `is encrypted with ${keyName}${rest}`,
-    isEncrypted: true,
-  });
-  if (keyName.startsWith('kms:')) return refuse(', which only its KMS plugin can decrypt');
-  if (decryption === null) return refuse('');
-
-  // `aescbc` does not notice a wrong key.
-  for (const plain of decrypt(entry, decryption)) {
-    const decoded = decodePlain(plain, entry.modRevision);
-    if ('object' in decoded) return decoded;
-  }
-  return refuse(`, and no key in ${decryption.file} opens it`);
+  let problem = `is encrypted with ${keyName}`;
+  if (keyName.startsWith('kms:')) problem += ', which only its KMS plugin can decrypt';
+  else if (decryption !== null) problem += `, and no key in ${decryption.file} opens it`;
+  return { problem, isEncrypted: true };
 }
 
-function decodePlain(value: Buffer, modRevision: bigint): DecodedObject | Undecoded {
+/** Returns the stored value itself unless a key opens it. */
+export function plainValueOf(entry: Stored, decryption: Decryption | null): Buffer {
+  // `aescbc` does not notice a wrong key.
+  for (const plain of decryption === null ? [] : decrypt(entry, decryption))
+    if ('object' in decodePlain(plain)) return plain;
+  return entry.value;
+}
+
+function decodePlain(value: Buffer): DecodedObject | Undecoded {
   const refuse = (problem: string): Undecoded => ({ problem, isEncrypted: false });
   if (value.subarray(0, CBOR.length).equals(CBOR)) return refuse('is in CBOR, which cannot be shown');
   if (!isProtobuf(value) && value.toString('latin1', 0, 1) !== '{')
@@ -58,7 +59,6 @@ function decodePlain(value: Buffer, modRevision: bigint): DecodedObject | Undeco
   }
 
   if (object === null || !isJsonObject(object['metadata'])) return refuse('is not a Kubernetes object');
-  object['metadata']['resourceVersion'] = String(modRevision);
   return { object: asServed(object), unknownFields: [...unknown] };
 }
 

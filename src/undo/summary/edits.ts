@@ -2,6 +2,7 @@ import { earliestOf } from '../../backup/format/write-time.ts';
 import { type KeyChange, type Moment, momentAt } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
 import { type Authorship, isOlder, isRepeated, readAuthorship } from '../kubernetes/authorship.ts';
+import type { ObjectChanges } from '../kubernetes/field-changes.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
 import { findKind, hasStatus } from '../kubernetes/kinds.ts';
 import { hasOwner, isMarked, type KubeObject, readFrom } from '../kubernetes/objects.ts';
@@ -17,6 +18,9 @@ export interface Edit extends Moment {
   readonly earlier: Authorship | null;
   /** Set for an edit that was reverted, and for the write that did so. */
   readonly reversal: 'undone' | 'undo' | null;
+  /** Set once the log has been read again for them. */
+  readonly manager?: string | null;
+  readonly changes?: ObjectChanges | null;
 }
 
 /** One object, from its creation or its first write in the log to its deletion. */
@@ -34,7 +38,7 @@ const LISTED_MAX = { changed: 10, created: 5 } as const;
 /** An object is rewritten all the time once it has had more edits than this in a row, with at most this pause. */
 const STEADY = { edits: 5, pauseMs: 360_000 } as const;
 /** A time in a value belongs to its write if the two differ by no more than the clocks may. */
-const SKEW_MS = 60_000;
+export const SKEW_MS = 60_000;
 const KEPT_MAX = 1_000;
 
 /** Finds the latest edits in a log. Memory is bounded. */
@@ -125,26 +129,27 @@ function afterUndo(edits: readonly Edit[], present: Authorship, written: Authors
   });
 }
 
-/** Kubernetes binds a pod without a trace in its `managedFields`, and hardly anything else in a pod can be changed. */
-function isHandMade(object: KubeObject): boolean {
+/** Judges by the key alone. */
+export function isEditable(object: ObjectKey): boolean {
   const { resource } = object;
-  if (resource === 'pods' || (ROUTINE.has(resource) && resource !== 'jobs') || hasOwner(object)) return false;
-  return (
-    object.encryptionKey !== null &&
-    !isMarked(object) &&
-    findKind(resource) !== null &&
-    helmReleaseOf(object) === null
-  );
+  if (ROUTINE.has(resource) && resource !== 'jobs') return false;
+  return findKind(resource) !== null && helmReleaseOf(object) === null;
 }
 
-function isMadeBySystem({ resource, name }: ObjectKey, authorship: Authorship | null): boolean {
+/** Kubernetes binds a pod without a trace in its `managedFields`, and hardly anything else in a pod can be changed. */
+function isHandMade(object: KubeObject): boolean {
+  if (object.resource === 'pods' || hasOwner(object)) return false;
+  return object.encryptionKey !== null && !isMarked(object) && isEditable(object);
+}
+
+export function isMadeBySystem({ resource, name }: ObjectKey, authorship: Authorship | null): boolean {
   // These two are in every namespace, and may not show who has made them.
   if (`${resource}/${name}` === 'serviceaccounts/default' || name === 'kube-root-ca.crt') return true;
   if (authorship === null) return false;
   return authorship.byClients === 0 && authorship.bySystem !== 0;
 }
 
-function isEdit(
+export function isEdit(
   object: ObjectKey,
   earlier: Authorship | null,
   later: Authorship | null,

@@ -1,0 +1,19 @@
+import { Option } from 'commander';
+import type { Decryption } from '../../undo/kubernetes/decryption.ts';
+import { parsePath } from '../common/option-values.ts';
+import type { HistoryFlags } from './history-flags.ts';
+
+export function decryptionOption(): Option {
+  const about =
+    'kube-apiserver’s file of that name, or our package’s encryption.key, to read encrypted objects';
+  return new Option('--encryption-provider-config <file>', about).argParser(parsePath);
+}
+
+export async function readDecryption({
+  encryptionProviderConfig: file,
+}: HistoryFlags): Promise<Decryption | null> {
+  if (file === undefined) return null;
+
+  const { readEncryptionConfig } = await import('../../runtime/history/encryption-config.ts');
+  return await readEncryptionConfig(file);
+}
