@@ -32,12 +32,77 @@ export function visitFields(
   bytes: Uint8Array,
   visit: (number: number, value: ProtoValue, end: number) => void,
 ): void {
-  for (let offset = 0; offset < bytes.length; ) {
-    const tag = readVarint(bytes, offset);
-    const key = Number(tag.value);
-    const field = readValue(bytes, tag.end, key % 8);
-    visit(Math.floor(key / 8), field.value, field.end);
-    offset = field.end;
+  for (const field = new FieldCursor(bytes); field.next(); ) visit(field.number, field.value(), field.end);
+}
+
+/** Steps through the fields of a message, and makes no object for a value that nobody asks for. */
+export class FieldCursor {
+  number = 0;
+  /** Where the field's value lies in the bytes. */
+  start = 0;
+  end: number;
+  #isInteger = false;
+  readonly #bytes: Uint8Array;
+  readonly #limit: number;
+
+  constructor(bytes: Uint8Array, start = 0, end = bytes.length) {
+    this.#bytes = bytes;
+    this.end = start;
+    this.#limit = end;
+  }
+
+  /** Returns `false` after the last field. Throws an {@link EtcdError} on malformed input. */
+  next(): boolean {
+    if (this.end >= this.#limit) return false;
+
+    const tag = this.#varint();
+    const wireType = tag & 7;
+    this.number = (tag - wireType) / 8;
+    this.#isInteger = wireType === VARINT;
+
+    const length = this.#isInteger ? 0 : this.#lengthOf(wireType);
+    this.start = this.end;
+    if (this.#isInteger) this.#varint();
+    else this.end += length;
+
+    if (this.end > this.#limit) throw malformed('a field extends past the end of the message');
+    return true;
+  }
+
+  value(): ProtoValue {
+    const { start, end } = this;
+    if (!this.#isInteger) return this.#bytes.subarray(start, end);
+
+    // Most integers are small, and arithmetic with BigInt is slow.
+    const middle = Math.min(end, start + NUMBER_VARINT_BYTES);
+    const low = BigInt(this.#digits(start, middle));
+    if (middle === end) return low;
+    return BigInt.asUintN(64, low | (BigInt(this.#digits(middle, end)) << BigInt(7 * NUMBER_VARINT_BYTES)));
+  }
+
+  #lengthOf(wireType: number): number {
+    if (wireType === DELIMITED) return this.#varint();
+    if (wireType === FIXED64) return 8;
+    if (wireType === FIXED32) return 4;
+    throw malformed(`wire type ${wireType}`);
+  }
+
+  /** Moves `end` past a varint. The result is exact up to 2^53. */
+  #varint(): number {
+    const start = this.end;
+    const limit = Math.min(this.#limit, start + VARINT_BYTES_MAX);
+    while (this.end < limit) {
+      const byte = this.#bytes[this.end] ?? 0;
+      this.end += 1;
+      if (byte < 0x80) return this.end === start + 1 ? byte : this.#digits(start, this.end);
+    }
+    throw malformed('unterminated varint');
+  }
+
+  #digits(start: number, end: number): number {
+    let value = 0;
+    for (let at = end - 1; at >= start; at -= 1) value = value * 128 + ((this.#bytes[at] ?? 0) & 0x7f);
+    return value;
   }
 }
 
@@ -81,40 +146,6 @@ export function encodeFields(fields: readonly ProtoField[]): Buffer {
     }
   }
   return Buffer.concat(parts);
-}
-
-function readValue(bytes: Uint8Array, start: number, wireType: number): { value: ProtoValue; end: number } {
-  if (wireType === VARINT) return readVarint(bytes, start);
-  if (wireType === FIXED64) return readSlice(bytes, start, 8);
-  if (wireType === FIXED32) return readSlice(bytes, start, 4);
-  if (wireType !== DELIMITED) throw malformed(`wire type ${wireType}`);
-  const length = readVarint(bytes, start);
-  return readSlice(bytes, length.end, Number(length.value));
-}
-
-function readSlice(bytes: Uint8Array, start: number, length: number): { value: Uint8Array; end: number } {
-  if (start + length > bytes.length) throw malformed('a field extends past the end of the message');
-  return { value: bytes.subarray(start, start + length), end: start + length };
-}
-
-function readVarint(bytes: Uint8Array, start: number): { value: bigint; end: number } {
-  // Fast path without BigInt arithmetic. A backup decodes millions of integers, and nearly all are small.
-  let low = 0;
-  let index = 0;
-  for (let factor = 1; index < NUMBER_VARINT_BYTES; index += 1, factor *= 128) {
-    const byte = bytes[start + index];
-    if (byte === undefined) throw malformed('unterminated varint');
-    low += (byte & 0x7f) * factor;
-    if (byte < 0x80) return { value: BigInt(low), end: start + index + 1 };
-  }
-  let value = BigInt(low);
-  for (; index < VARINT_BYTES_MAX; index += 1) {
-    const byte = bytes[start + index];
-    if (byte === undefined) break;
-    value |= BigInt(byte & 0x7f) << BigInt(7 * index);
-    if (byte < 0x80) return { value: BigInt.asUintN(64, value), end: start + index + 1 };
-  }
-  throw malformed('unterminated varint');
 }
 
 function varint(value: bigint): Buffer {

@@ -1,18 +1,14 @@
 import { tombstoneOf } from '../../src/backup/backend/key-value.ts';
-import { planRestore } from '../../src/backup/restore/restore-plan.ts';
-import { parseTarget } from '../../src/backup/restore/restore-target.ts';
 import { encodeFields } from '../../src/etcd/protobuf.ts';
 import type { UndoClient } from '../../src/etcd/undo-port.ts';
 import type { Entry } from '../../src/undo/history/entry.ts';
 import type { History } from '../../src/undo/history/history.ts';
-import { keysAt } from '../../src/undo/history/keys-at.ts';
 import type { UndoPorts, UndoReport } from '../../src/undo/ports.ts';
 import type { UndoRequest } from '../../src/undo/request.ts';
 import { runUndo } from '../../src/undo/undo.ts';
 import type { ModelRecord } from '../backup/backend/history-model.ts';
-import { createMemoryWorkDirectory } from '../backup/memory-work-directory.ts';
 import { ModelArchive, snapshotOf } from '../backup/recovery/model-archive.ts';
-import { never } from '../backup/sample-log.ts';
+import { historyIn } from './history/model-history.ts';
 
 /** The new values of keys. `null` deletes a key. */
 export type Changes = Readonly<Record<string, string | Buffer | null>>;
@@ -150,13 +146,7 @@ export class MemoryCluster {
   }
 
   get history(): History {
-    const reading = { archive: this.#model.archive, work: createMemoryWorkDirectory(), signal: never };
-    return {
-      ...reading,
-      plan: (moment, epoch) =>
-        planRestore(reading.archive, parseTarget(moment), { epoch, nowMs: 1e6, signal: never }),
-      keysAt: (plan, selection) => keysAt(selection, { ...reading, plan }),
-    };
+    return historyIn(this.#model);
   }
 
   get client(): UndoClient {

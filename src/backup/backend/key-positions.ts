@@ -13,6 +13,11 @@ export class KeyPositions {
   /** A linear-probing hash table, at most half full. Each entry is a key's index plus 1, so 0 means empty. */
   #slots = new Uint32Array(2048);
 
+  /** Keys get their indexes in the order in which they are added. */
+  get count(): number {
+    return this.#count;
+  }
+
   /** The total size of all keys. */
   get sizeBytes(): number {
     return this.#end(this.#count - 1);

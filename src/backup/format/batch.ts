@@ -59,16 +59,20 @@ export function readRevision(
   count: number,
   next: () => Buffer,
 ): ArchivedRevision {
-  if (count === 0) throw invalidBatch(name, `revision ${revision} has no event`);
+  if (count === 0) throw noEvent(name, revision);
   const first = next();
   const earliestMs = readEarliestField(name, first);
+  const event = earliestMs === undefined ? first : first.subarray(EARLIEST_FIELD_BYTES);
 
-  const collector = new EventCollector();
-  collector.push(earliestMs === undefined ? first : first.subarray(EARLIEST_FIELD_BYTES));
-  while (collector.length < count) collector.push(next());
-
-  const events = collector.finish();
+  const events = count === 1 ? [event] : collectEvents(event, count, next);
   return earliestMs === undefined ? { revision, events } : { revision, events, earliestMs };
+}
+
+function collectEvents(first: Buffer, count: number, next: () => Buffer): EventList {
+  const collector = new EventCollector();
+  collector.push(first);
+  while (collector.length < count) collector.push(next());
+  return collector.finish();
 }
 
 export const receivedAtMs = (batch: Batch, revision: ArchivedRevision): number => revision.atMs ?? batch.atMs;
@@ -118,6 +122,10 @@ export function decodeBatch(name: string, bytes: Buffer): Batch {
   return { atMs, leases, revisions: timed };
 }
 
-function invalidBatch(name: string, what: string): ArchiveError {
+export function noEvent(name: string, revision: bigint): ArchiveError {
+  return invalidBatch(name, `revision ${revision} has no event`);
+}
+
+export function invalidBatch(name: string, what: string): ArchiveError {
   return new ArchiveError('corrupt', `${name} contains an invalid batch: ${what}`);
 }

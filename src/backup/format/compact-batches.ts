@@ -1,19 +1,9 @@
 import { constants } from 'node:zlib';
 import { ZstdCompress } from 'minizlib';
 import { assert } from '../../base/assert.ts';
-import { ArchiveError } from '../errors.ts';
-import {
-  type ArchivedRevision,
-  type Batch,
-  batchSizeBytes,
-  type LeaseGrant,
-  readRevision,
-  receivedAtMs,
-  storedEvents,
-} from './batch.ts';
-import { expand } from './expand.ts';
+import { type Batch, batchSizeBytes, receivedAtMs, storedEvents } from './batch.ts';
 import { PAYLOAD_BYTES_MAX } from './frames.ts';
-import { FieldReader, signedVarint, varint } from './varints.ts';
+import { signedVarint, varint } from './varints.ts';
 
 /*
  * In format 2, consecutive batches form a block, which is one zstd stream that is flushed after each batch. So a write
@@ -24,9 +14,9 @@ import { FieldReader, signedVarint, varint } from './varints.ts';
  */
 
 /** A reader decompresses a block at once. A new block costs little, because zstd looks back only 2 MiB. */
-const BLOCK_BYTES = 8 * 1024 * 1024;
-const LEASE_BYTES = 16;
-const EXPIRED = -1n;
+export const BLOCK_BYTES = 8 * 1024 * 1024;
+export const LEASE_BYTES = 16;
+export const EXPIRED = -1n;
 
 export interface BlockEncoder {
   encode(batch: Batch): { readonly isFirst: boolean; readonly body: readonly Uint8Array[] };
@@ -85,85 +75,4 @@ function plainOf(batch: Batch): Buffer {
     }
   }
   return plain.subarray(0, offset);
-}
-
-/** One stored batch. Its times are known without decompressing its block. */
-export interface BlockBatch {
-  readonly times: readonly number[];
-  /** @throws {@link ArchiveError} `corrupt` */
-  content(): Omit<Batch, 'atMs'>;
-}
-
-/** Decodes consecutive batches of a block. */
-export interface BlockDecoder {
-  /** Takes the body of a frame. Give it all of them before asking for any content. */
-  add(body: Buffer): BlockBatch;
-  /** Returns a decoder for the rest of the block, which keeps only the compressed bytes of this one's batches. */
-  rest(firstRevision: bigint): BlockDecoder;
-}
-
-export function createBlockDecoder(
-  name: string,
-  firstRevision: bigint,
-  before: { readonly bytes: Buffer; readonly lastMs: number } = { bytes: Buffer.alloc(0), lastMs: 0 },
-): BlockDecoder {
-  const stored: Buffer[] = [before.bytes];
-  const allTimes: (readonly number[])[] = [];
-  let { lastMs } = before;
-  let contents: readonly Omit<Batch, 'atMs'>[] | undefined;
-  const decode = (): readonly Omit<Batch, 'atMs'>[] => {
-    const start = before.bytes.length && expand(name, before.bytes, BLOCK_BYTES, ({ length }) => length);
-    return expand(name, Buffer.concat(stored), BLOCK_BYTES + PAYLOAD_BYTES_MAX, (plain) =>
-      contentsOf(name, plain.subarray(start), firstRevision, allTimes),
-    );
-  };
-  const add = (body: Buffer): BlockBatch => {
-    const fields = new FieldReader(name, body);
-    const times: number[] = [];
-    for (let left = fields.varint(); left > 0; left -= 1) {
-      lastMs += fields.signedVarint();
-      times.push(lastMs);
-    }
-    if (times.length === 0) throw invalid(name, 'it has no revision');
-    stored.push(fields.take(fields.leftBytes));
-    const index = allTimes.push(times) - 1;
-    const content = (): Omit<Batch, 'atMs'> => {
-      contents ??= decode();
-      const found = contents[index];
-      assert(found !== undefined, 'a block must be complete before it is read');
-      return found;
-    };
-    return { times, content };
-  };
-  return { add, rest: (next) => createBlockDecoder(name, next, { bytes: Buffer.concat(stored), lastMs }) };
-}
-
-function contentsOf(
-  name: string,
-  plain: Buffer,
-  firstRevision: bigint,
-  allTimes: readonly (readonly number[])[],
-): readonly Omit<Batch, 'atMs'>[] {
-  const fields = new FieldReader(name, plain);
-  const nextEvent = (): Buffer => fields.take(fields.varint());
-  let revision = firstRevision - 1n;
-  const contents = allTimes.map((times) => {
-    const leases: LeaseGrant[] = [];
-    for (let left = fields.varint(); left > 0; left -= 1) {
-      const lease = fields.take(LEASE_BYTES);
-      const ttlSeconds = lease.readBigInt64LE(8);
-      leases.push({ id: lease.readBigUInt64LE(0), ttlSeconds: ttlSeconds === EXPIRED ? null : ttlSeconds });
-    }
-    const revisions = times.map((atMs): ArchivedRevision => {
-      revision += 1n;
-      return Object.assign(readRevision(name, revision, fields.varint(), nextEvent), { atMs });
-    });
-    return { leases, revisions };
-  });
-  if (fields.leftBytes > 0) throw invalid(name, `${fields.leftBytes} trailing bytes`);
-  return contents;
-}
-
-function invalid(name: string, what: string): ArchiveError {
-  return new ArchiveError('corrupt', `${name} contains an invalid batch: ${what}`);
 }

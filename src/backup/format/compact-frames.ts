@@ -56,14 +56,22 @@ export function createCompactEncoder(headerHash: string): CompactEncoder {
   };
 }
 
+/** Has positions in place of views, because a busy hour has a million frames. */
 export interface CompactFrame {
   readonly kind: number;
-  readonly body: Buffer;
-  /** The whole frame as it is stored. */
-  readonly stored: Buffer;
+  /** What was read together with the frame. */
+  readonly bytes: Buffer;
+  /** Where the whole frame lies in `bytes`, and where its body does. */
+  readonly start: number;
+  readonly end: number;
+  readonly bodyStart: number;
+  readonly bodyEnd: number;
   /** The byte offset at which this frame ends within the segment. */
   readonly endBytes: number;
 }
+
+export const bodyOf = ({ bytes, bodyStart, bodyEnd }: CompactFrame): Buffer =>
+  bytes.subarray(bodyStart, bodyEnd);
 
 /**
  * Creates a streaming decoder for the bytes after a header frame. It takes chunks of any size, and yields each frame
@@ -84,22 +92,33 @@ export function createCompactDecoder(
     if (missingBytes > 0) return;
     const bytes = Buffer.concat(waiting);
     for (let start = 0; ; ) {
-      const lead = bytes.subarray(start, start + LENGTH_BYTES_MAX);
-      const leadBytes = lead.findIndex((byte) => byte < 128) + 1;
-      const length = leadBytes === 0 ? null : new FieldReader(name, lead).varint();
-      if (length === null ? lead.byteLength === LENGTH_BYTES_MAX : length === 0 || length > PAYLOAD_BYTES_MAX)
+      const kindAt = findKind(bytes, start);
+      if (kindAt > start + LENGTH_BYTES_MAX) throw damagedAt(name, endBytes, 'invalid frame size');
+
+      const length = kindAt > bytes.length ? null : new FieldReader(name, bytes, start, kindAt).varint();
+      if (length === 0 || (length ?? 0) > PAYLOAD_BYTES_MAX)
         throw damagedAt(name, endBytes, 'invalid frame size');
-      const end = length === null ? bytes.byteLength + 1 : start + leadBytes + length + CRC_BYTES;
-      if (end > bytes.byteLength) {
-        [waiting, missingBytes] = [[bytes.subarray(start)], end - bytes.byteLength];
+
+      const end = length === null ? kindAt : kindAt + length + CRC_BYTES;
+      if (end > bytes.length) {
+        [waiting, missingBytes] = [[bytes.subarray(start)], end - bytes.length];
         return;
       }
-      crc = crc32(bytes.subarray(start, end - CRC_BYTES), crc);
-      if (crc !== bytes.readUInt32LE(end - CRC_BYTES)) throw damagedAt(name, endBytes, 'frame hash mismatch');
+
+      const bodyEnd = end - CRC_BYTES;
+      crc = crc32(bytes.subarray(start, bodyEnd), crc);
+      if (crc !== bytes.readUInt32LE(bodyEnd)) throw damagedAt(name, endBytes, 'frame hash mismatch');
+
       endBytes += end - start;
-      const body = bytes.subarray(start + leadBytes + 1, end - CRC_BYTES);
-      yield { kind: bytes.readUInt8(start + leadBytes), body, stored: bytes.subarray(start, end), endBytes };
+      yield { kind: bytes[kindAt] ?? 0, bytes, start, end, bodyStart: kindAt + 1, bodyEnd, endBytes };
       start = end;
     }
   };
+}
+
+/** Returns where the length that begins at `start` ends. That is beyond the bytes if they end first. */
+function findKind(bytes: Buffer, start: number): number {
+  let last = start;
+  while (last < start + LENGTH_BYTES_MAX && (bytes[last] ?? 0) >= 128) last += 1;
+  return last + 1;
 }

@@ -1,6 +1,6 @@
 import type { EventList } from '../../etcd/event-list.ts';
 import { decodeKeyValue, type KeyValueFields } from '../../etcd/messages.ts';
-import { asBytes, asInteger, malformed, visitFields } from '../../etcd/protobuf.ts';
+import { asBytes, asInteger, FieldCursor, malformed, visitFields } from '../../etcd/protobuf.ts';
 
 /** All events of one revision, as raw `mvccpb.Event` messages in sub-revision order. */
 export interface RevisionEvents {
@@ -15,6 +15,8 @@ export interface EtcdEvent extends KeyValueFields {
   readonly keyValue: Uint8Array;
 }
 
+const KEY_VALUE_FIELD = 2;
+const KEY_FIELD = 1;
 const PUT = 0n;
 const DELETE = 1n;
 const NOTHING = new Uint8Array();
@@ -25,7 +27,7 @@ export function readEvent(bytes: Uint8Array): EtcdEvent {
   let keyValue: Uint8Array = NOTHING;
   visitFields(bytes, (number, field) => {
     if (number === 1) type = asInteger(field, number);
-    else if (number === 2) keyValue = asBytes(field, number);
+    else if (number === KEY_VALUE_FIELD) keyValue = asBytes(field, number);
   });
   if (type !== PUT && type !== DELETE) throw malformed(`unknown event type ${type}`);
   // Spreading the fields would take longer than decoding them.
@@ -40,6 +42,21 @@ export function readEvent(bytes: Uint8Array): EtcdEvent {
     version,
     lease,
   };
+}
+
+/** Finds the key of the event that lies in a range of `bytes`, without decoding anything else. Throws like {@link readEvent}. */
+export function eventKeyIn(bytes: Buffer, start: number, end: number): Buffer {
+  let [keyStart, keyEnd] = [0, 0];
+  for (const event = new FieldCursor(bytes, start, end); event.next(); ) {
+    if (event.number !== KEY_VALUE_FIELD) continue;
+
+    for (const field = new FieldCursor(bytes, event.start, event.end); field.next(); ) {
+      if (field.number !== KEY_FIELD) continue;
+      keyStart = field.start;
+      keyEnd = field.end;
+    }
+  }
+  return bytes.subarray(keyStart, keyEnd);
 }
 
 /** Compares what was written, because a watch and a database may encode it differently. */

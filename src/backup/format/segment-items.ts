@@ -1,5 +1,5 @@
 import { ArchiveError } from '../errors.ts';
-import type { Batch } from './batch.ts';
+import type { ArchivedRevision, Batch } from './batch.ts';
 import {
   decodeRecord,
   type Proof,
@@ -16,11 +16,24 @@ interface ItemEnd {
   readonly sizeBytes: number;
 }
 
+/** The revisions of a batch by their index, for a reader that needs only some of them. */
+export interface RevisionTable {
+  at(index: number): ArchivedRevision;
+  /** True only if the revision was received on time and has no wanted key. `isWanted` must not keep the key. */
+  canSkip(index: number, isWanted: (key: Buffer) => boolean): boolean;
+}
+
+export interface BatchContent {
+  readonly batch: Batch;
+  /** When each revision was received. It is cheaper to read than the batch. */
+  readonly times: readonly number[];
+  readonly table: RevisionTable;
+}
+
 export type SegmentItem = ItemEnd &
   (
     | { readonly kind: 'header'; readonly header: SegmentHeader }
-    /** `times` says when each revision was received. It is cheaper to read than the batch. */
-    | { readonly kind: 'batch'; readonly batch: Batch; readonly times: readonly number[] }
+    | ({ readonly kind: 'batch' } & BatchContent)
     | { readonly kind: 'proof'; readonly proof: Proof }
     | { readonly kind: 'end'; readonly end: SegmentEnd }
   );

@@ -14,7 +14,7 @@ import {
   segmentHeaderSchema,
 } from './documents.ts';
 import { createFrameDecoder, createFrameEncoder, type Frame } from './frames.ts';
-import { recordItem, type SegmentItem } from './segment-items.ts';
+import { type RevisionTable, recordItem, type SegmentItem } from './segment-items.ts';
 
 /** Encodes one segment, which consists of a header frame, batch and proof frames, and an end frame. */
 export interface SegmentEncoder {
@@ -147,10 +147,20 @@ function createItemReader(name: string): (frame: Frame) => SegmentItem {
         }
         lastRevision = batch.revisions.at(-1)?.revision ?? lastRevision;
         const times = batch.revisions.map((revision) => receivedAtMs(batch, revision));
-        return { kind: 'batch', batch, times, ...at() };
+        return { kind: 'batch', batch, times, table: tableOf(batch), ...at() };
       }
       default:
         return frame.read((payload) => recordItem(name, kind, payload, at()));
     }
   };
+}
+
+/** A batch of format 1 is decoded whole, so skipping would save little. */
+function tableOf({ revisions }: Batch): RevisionTable {
+  const at: RevisionTable['at'] = (index) => {
+    const revision = revisions[index];
+    assert(revision !== undefined, 'the batch has that revision');
+    return revision;
+  };
+  return { at, canSkip: () => false };
 }

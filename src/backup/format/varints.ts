@@ -18,29 +18,38 @@ export const VARINT_BYTES_MAX = 8;
 export class FieldReader {
   readonly #name: string;
   readonly #bytes: Buffer;
-  #offset = 0;
+  readonly #end: number;
+  offset: number;
 
-  constructor(name: string, bytes: Buffer) {
+  constructor(name: string, bytes: Buffer, start = 0, end = bytes.byteLength) {
     this.#name = name;
     this.#bytes = bytes;
+    this.#end = end;
+    this.offset = start;
   }
 
   get leftBytes(): number {
-    return this.#bytes.byteLength - this.#offset;
+    return this.#end - this.offset;
+  }
+
+  /** Returns where the skipped bytes begin. */
+  skip(count: number): number {
+    if (count > this.leftBytes) throw this.#invalid();
+    this.offset += count;
+    return this.offset - count;
   }
 
   take(count: number): Buffer {
-    if (count > this.leftBytes) throw this.#invalid();
-    this.#offset += count;
-    return this.#bytes.subarray(this.#offset - count, this.#offset);
+    return this.#bytes.subarray(this.skip(count), this.offset);
   }
 
   varint(): number {
-    for (let [value, scale] = [0, 1]; scale < 128 ** VARINT_BYTES_MAX; scale *= 128) {
-      const byte = this.#bytes[this.#offset];
-      if (byte === undefined) break;
-      this.#offset += 1;
-      value += (byte % 128) * scale;
+    const end = Math.min(this.#end, this.offset + VARINT_BYTES_MAX);
+    let value = 0;
+    for (let scale = 1; this.offset < end; scale *= 128) {
+      const byte = this.#bytes[this.offset] ?? 0;
+      this.offset += 1;
+      value += (byte & 0x7f) * scale;
       if (byte < 128) return value;
     }
     throw this.#invalid();

@@ -42,9 +42,14 @@ export function* withEarliestField(
   }
 }
 
+/** @param start where a stored event begins */
+export function hasEarliestField(bytes: Buffer, start: number): boolean {
+  return bytes[start] === FIELD_TAG && bytes[start + 1] === TIME_BYTES;
+}
+
 /** Returns `undefined` if a stored event has no such field. @throws {@link ArchiveError} `corrupt` */
 export function readEarliestField(name: string, stored: Buffer): number | undefined {
-  if (stored[0] !== FIELD_TAG || stored[1] !== TIME_BYTES) return undefined;
+  if (!hasEarliestField(stored, 0)) return undefined;
 
   const earliestMs = stored.byteLength > EARLIEST_FIELD_BYTES ? stored.readDoubleLE(2) : Number.NaN;
   if (Number.isFinite(earliestMs)) return earliestMs;

@@ -1,8 +1,7 @@
 import { ArchiveError, isDamage } from '../errors.ts';
-import type { Batch } from '../format/batch.ts';
 import type { Proof, SegmentEnd, SegmentHeader } from '../format/documents.ts';
 import { type LogBounds, segmentKey } from '../format/object-keys.ts';
-import type { SegmentItem } from '../format/segment-items.ts';
+import type { BatchContent, SegmentItem } from '../format/segment-items.ts';
 import type { Archive, Epoch } from './archive.ts';
 import type { SegmentOffset, TornTail } from './log-end.ts';
 import { boundsUpTo, findBounds, segmentOf } from './log-search.ts';
@@ -10,14 +9,14 @@ import { type LogPosition, type OpenSegment, segmentGone, sizeOf, startOfLog } f
 import { NEWEST_SEGMENTS_LOOSE, remembering } from './segment-bytes.ts';
 import { createOpener } from './segment-opener.ts';
 
+export interface LoggedBatch extends BatchContent {
+  readonly kind: 'batch';
+  readonly position: LogPosition;
+}
+
 export type LogItem =
   | { readonly kind: 'segment'; readonly header: SegmentHeader }
-  | {
-      readonly kind: 'batch';
-      readonly batch: Batch;
-      readonly times: readonly number[];
-      readonly position: LogPosition;
-    }
+  | LoggedBatch
   | { readonly kind: 'proof'; readonly proof: Proof; readonly position: LogPosition }
   | { readonly kind: 'end'; readonly end: SegmentEnd; readonly position: LogPosition }
   /** Incomplete or damaged data at the end of the log. If present, this item comes last. */

@@ -4,6 +4,7 @@ import { fillWorkFile } from '../bolt/fill-work-file.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Batch } from '../format/batch.ts';
 import { type Full, readFull } from '../log/full.ts';
+import type { LoggedBatch } from '../log/log-reader.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 import { readLogs } from './ancestry.ts';
 import { RestoreError } from './restore-error.ts';
@@ -33,38 +34,51 @@ export async function copyFull(
 /** How far beyond its target a restore reads, because a lease's TTL follows its first key in the log. */
 const LATE_TTL_MS = 10_000;
 
+type LogSource = Pick<RestoreOptions, 'archive' | 'signal'> & {
+  readonly plan: Pick<RestorePlan, 'ancestry' | 'revision'>;
+};
+
 /**
  * Yields the logged changes after `revision`, up to the plan's target revision. Throws an `unreachable`
  * {@link RestoreError} if the log cannot be read that far.
  * @param withLateTtls whether to go on with batches that have no revisions, only the TTLs of the next seconds
  */
 export async function* changesAfter(
-  {
-    archive,
-    plan,
-    signal,
-  }: Pick<RestoreOptions, 'archive' | 'signal'> & {
-    readonly plan: Pick<RestorePlan, 'ancestry' | 'revision'>;
-  },
+  source: LogSource,
   revision: bigint,
   notes: LogNotes,
   withLateTtls = false,
 ): AsyncGenerator<Batch, void, undefined> {
+  for await (const { batch } of batchesAfter(source, revision, notes, withLateTtls)) yield batch;
+}
+
+/** Like {@link changesAfter}, with all that the log says about each batch. */
+export async function* batchesAfter(
+  { archive, plan, signal }: LogSource,
+  revision: bigint,
+  notes?: LogNotes,
+  withLateTtls = false,
+): AsyncGenerator<LoggedBatch, void, undefined> {
   if (plan.revision <= revision) return;
   let [last, lastMs] = [revision, 0];
   try {
     for await (const item of readLogs(archive, plan.ancestry, revision + 1n, signal)) {
       if (last >= plan.revision) {
         if (item.kind !== 'batch') continue;
-        yield { atMs: item.batch.atMs, leases: item.batch.leases, revisions: [] };
+        yield {
+          ...item,
+          times: [],
+          batch: { atMs: item.batch.atMs, leases: item.batch.leases, revisions: [] },
+        };
         if (Math.abs((item.times.at(-1) ?? 0) - lastMs) > LATE_TTL_MS) return;
         continue;
       }
-      if (item.kind === 'segment') notes.segments += 1;
-      else if (item.kind === 'proof') notes.proofs.add(item.proof);
+      if (item.kind === 'segment' && notes !== undefined) notes.segments += 1;
+      else if (item.kind === 'proof') notes?.proofs.add(item.proof);
       if (item.kind !== 'batch' || item.position.lastRevision <= revision) continue;
-      yield item.batch;
-      [last, lastMs] = [item.batch.revisions.at(-1)?.revision ?? last, item.times.at(-1) ?? 0];
+      yield item;
+      if (item.times.length > 0) last = item.position.lastRevision;
+      lastMs = item.times.at(-1) ?? 0;
       if (last >= plan.revision && !withLateTtls) return;
     }
   } catch (error) {

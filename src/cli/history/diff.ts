@@ -1,6 +1,6 @@
 import { bytesText } from '../../base/printable-text.ts';
 import { type Change, changeOf, type Entry, pairsOf } from '../../undo/history/entry.ts';
-import { findScope, type GivenScope, mayDiffer } from '../../undo/history/history.ts';
+import { findScope, type GivenScope, keysToCompare } from '../../undo/history/history.ts';
 import type { PastKeys } from '../../undo/history/keys-at.ts';
 import type { HistoryFlags } from './history-flags.ts';
 import { pointText } from './history-text.ts';
@@ -33,8 +33,7 @@ export async function printDiff(
     const from = await history.plan(moments[0], flags.epoch);
     const to = await history.plan(moments[1], flags.epoch);
     const scope = await findScope(given, history, { ...from, needsPrefixes: false });
-    const selection = await mayDiffer(history, from, to, scope.selection);
-    const found = differences(await history.keysAt(from, selection), await history.keysAt(to, selection));
+    const found = differences(...(await keysToCompare(history, from, to, scope.selection)));
     const heading = `from  ${pointText(from)}\nto    ${pointText(to)}\n`;
     await printAll(flags.json === true ? jsonArray(jsonOf(found, flags)) : linesOf(heading, found, flags));
 

@@ -1,10 +1,10 @@
 import { earlierOf, laterOf } from '../../backup/backend/revision-key.ts';
 import { isFollowed } from '../../backup/follow/follower-names.ts';
-import { receivedAtMs } from '../../backup/format/batch.ts';
 import { type EtcdEvent, readEvent } from '../../backup/format/events.ts';
 import type { WriteTime } from '../../backup/format/write-time.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import { revisionOf as revisionOfFull } from '../../backup/log/full.ts';
+import type { LoggedBatch } from '../../backup/log/log-reader.ts';
 import type { LogRun } from '../../backup/log/log-runs.ts';
 import {
   type Ancestry,
@@ -15,17 +15,16 @@ import {
   withAllFulls,
   withHoles,
 } from '../../backup/restore/ancestry.ts';
-import { changesAfter } from '../../backup/restore/archive-source.ts';
+import { batchesAfter } from '../../backup/restore/archive-source.ts';
 import { raisedFrom } from '../../backup/restore/gap-at-time.ts';
 import { findUnwatchedWrites } from '../../backup/restore/inexact-time.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
-import { createProofCollection } from '../../backup/restore/restore-proofs.ts';
 import { type MomentTarget, type RestoreTarget, timeText } from '../../backup/restore/restore-target.ts';
 import { backupOf } from '../../backup/restore/single-backup.ts';
 import { command, sentences } from '../../base/message.ts';
 import { etcdPrefixIn } from '../kubernetes/keys.ts';
 import { bufferOf, type Change, type Entry } from './entry.ts';
-import { type Selection, selectionOf } from './selection.ts';
+import { HEARTBEATS, type Selection } from './selection.ts';
 
 export interface Reading {
   readonly archive: Archive;
@@ -47,7 +46,7 @@ export interface Moment extends WriteTime {
 /** Leaves out all else, so that what is remembered does not keep a revision's events alive. */
 export const momentAt = ({ revision, atMs, earliestMs }: Moment): Moment => ({ revision, atMs, earliestMs });
 
-/** What happened to the selected keys in one revision. */
+/** What happened to the selected keys in one revision. Most revisions without such a key are left out. */
 export interface RevisionChanges extends Moment {
   readonly kind: 'changes';
   /** Can be read once. Each is decoded only then, because one revision can delete a million keys. */
@@ -217,9 +216,11 @@ export async function* historyOf(
     if (run.last <= done || run.after >= last) continue;
     yield* skipTo(laterOf(done, run.after));
     const part = { after: done, last: earlierOf(run.last, last) };
-    for await (const changes of revisionsIn(part, ancestry, selection, reading)) {
-      if (forks.length > 0) yield* forksUpTo(changes.revision - 1n);
-      yield changes;
+    for await (const batch of batchesIn(part, ancestry, selection, reading)) {
+      for (const changes of batch) {
+        if (forks.length > 0) yield* forksUpTo(changes.revision - 1n);
+        yield changes;
+      }
     }
     done = part.last;
   }
@@ -228,20 +229,25 @@ export async function* historyOf(
 
 /** Reads an unbroken part of the log. Throws a {@link RestoreError} (`unreachable`) if a revision is missing. */
 export async function* revisionsIn(
+  ...part: Parameters<typeof batchesIn>
+): AsyncGenerator<RevisionChanges, void, undefined> {
+  for await (const batch of batchesIn(...part)) yield* batch;
+}
+
+async function* batchesIn(
   { after, last }: LogRun,
   ancestry: Ancestry,
   selection: Pick<Selection, 'has'>,
   reading: Reading,
-): AsyncGenerator<RevisionChanges, void, undefined> {
-  const notes = { segments: 0, proofs: createProofCollection() };
+): AsyncGenerator<Iterable<RevisionChanges>, void, undefined> {
   let done = after;
-  for await (const batch of changesAfter({ ...reading, plan: { ancestry, revision: last } }, after, notes)) {
-    for (const archived of batch.revisions) {
-      if (archived.revision !== done + 1n || done === last) continue;
-      done = archived.revision;
-      const events = changesIn(archived.events, selection);
-      const { earliestMs } = archived;
-      yield { kind: 'changes', revision: done, atMs: receivedAtMs(batch, archived), earliestMs, events };
+  for await (const batch of batchesAfter({ ...reading, plan: { ancestry, revision: last } }, after)) {
+    const { lastRevision } = batch.position;
+    const before = lastRevision - BigInt(batch.times.length);
+    if (before <= done && done < lastRevision) {
+      const end = earlierOf(lastRevision, last);
+      yield selectRevisions(batch, Number(done - before), Number(end - before), selection);
+      done = end;
     }
     reading.onBatch?.();
   }
@@ -249,6 +255,27 @@ export async function* revisionsIn(
     throw new RestoreError('unreachable', `the archive's log does not have revision ${done + 1n}`, {
       hint: sentences`Run \`${command('backup list')}\` to see which revisions it has.`,
     });
+  }
+}
+
+/**
+ * Yields a batch's revisions in the range [from, to) that have a selected key. Of the others it yields those that show
+ * how time has passed: the first, the last, those that were read late, and the one after these.
+ */
+function* selectRevisions(
+  { table, times }: LoggedBatch,
+  from: number,
+  to: number,
+  selection: Pick<Selection, 'has'>,
+): Generator<RevisionChanges, void, undefined> {
+  let isNeeded = true;
+  for (let index = from; index < to; index += 1) {
+    if (!isNeeded && index < to - 1 && table.canSkip(index, selection.has)) continue;
+
+    const { revision, events, earliestMs } = table.at(index);
+    const atMs = times[index] ?? 0;
+    isNeeded = earliestMs !== undefined;
+    yield { kind: 'changes', revision, atMs, earliestMs, events: changesIn(events, selection) };
   }
 }
 
@@ -283,8 +310,7 @@ export async function etcdPrefixesAt(
   reading: Reading,
 ): Promise<string[]> {
   const found = new Set<string>();
-  const all = selectionOf({ kind: 'prefix', text: '' });
-  for await (const item of historyUpTo({ ancestry, revision }, all, reading)) {
+  for await (const item of historyUpTo({ ancestry, revision }, HEARTBEATS, reading)) {
     for (const { key } of item.kind === 'changes' ? item.events : []) {
       const prefix = etcdPrefixIn(key);
       if (prefix !== null) found.add(prefix);

@@ -9,7 +9,7 @@ export interface Entry extends KeyValueFields {
 
 /** Views the same bytes as a `Buffer`, without copying them. */
 export const bufferOf = (bytes: Uint8Array): Buffer =>
-  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 export function asEntry({ key, value, createRevision, modRevision, version, lease }: KeyValueFields): Entry {
   return { key: bufferOf(key), value: bufferOf(value), createRevision, modRevision, version, lease };

@@ -1,12 +1,12 @@
+import { hashOf } from '../../backup/backend/key-positions.ts';
 import { type Ancestry, withHoles } from '../../backup/restore/ancestry.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import type { RestorePlan } from '../../backup/restore/restore-plan.ts';
 import type { WorkDirectory } from '../../backup/restore/work-directory.ts';
 import { ETCD_PREFIX_DEFAULT } from '../kubernetes/keys.ts';
 import type { ObjectName } from '../kubernetes/names.ts';
-import { changedKeysIn } from './changed-keys.ts';
-import { etcdPrefixesAt, type HistoryItem, historyOf, type Reading, revisionsIn } from './changes.ts';
-import type { PastKeys } from './keys-at.ts';
+import { etcdPrefixesAt, type HistoryItem, historyOf, type Reading } from './changes.ts';
+import { type PastKeys, readNewestFirst, spool } from './keys-at.ts';
 import { type ValueVisitor, visitLaterValues } from './later-values.ts';
 import { type Scope, type Selection, selectionOf } from './selection.ts';
 
@@ -98,18 +98,35 @@ function scopeBelow(etcdPrefix: string, given: ScopeArguments): Scope {
   return kind === 'namespace' ? { kind, text: String(text), etcdPrefix } : { kind, text };
 }
 
-/** Narrows a selection to the keys that can differ between two points, if the log leads from one to the other. */
-export async function mayDiffer(
-  history: Reading,
+/** Reads the selected keys at two points. If the log leads from one to the other, it leaves out those not written between. */
+export async function keysToCompare(
+  history: History,
   from: RestorePlan,
   to: RestorePlan,
   selection: Selection,
-): Promise<Selection> {
+): Promise<readonly [before: PastKeys, after: PastKeys]> {
+  const ancestry = await findLogBetween(history, from, to);
+  if (ancestry === null) return [await history.keysAt(from, selection), await history.keysAt(to, selection)];
+
   const span = { after: from.revision, last: to.revision };
-  if (from.ancestry.epoch.document.epoch !== to.ancestry.epoch.document.epoch || span.after > span.last)
-    return selection;
+  let written = selection;
+  const after = await spool(await history.work.newFile('result'), history.signal, async (note, noted) => {
+    await readNewestFirst({ ...history, ancestry, span, selection }, note, noted);
+    written = { ...selection, has: (key) => noted.find(key, hashOf(key)) >= 0 };
+  });
+  return [await history.keysAt(from, written), after];
+}
+
+/** Returns `null` unless the log has every revision between the two points. */
+async function findLogBetween(
+  history: Reading,
+  from: RestorePlan,
+  to: RestorePlan,
+): Promise<Ancestry | null> {
+  const span = { after: from.revision, last: to.revision };
+  const isSameEpoch = from.ancestry.epoch.document.epoch === to.ancestry.epoch.document.epoch;
+  if (!isSameEpoch || span.after > span.last) return null;
+
   const ancestry = await withHoles(history.archive, to.ancestry, span, history.signal);
-  if (!ancestry.runs.some(({ after, last }) => after <= span.after && span.last <= last)) return selection;
-  const changed = await changedKeysIn(revisionsIn(span, ancestry, selection, history));
-  return { ...selection, has: (key) => changed(key) !== null };
+  return ancestry.runs.some(({ after, last }) => after <= span.after && span.last <= last) ? ancestry : null;
 }

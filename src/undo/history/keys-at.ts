@@ -2,10 +2,13 @@ import { type EtcdBackend, openBackend } from '../../backup/backend/backend.ts';
 import { BackendError } from '../../backup/backend/backend-error.ts';
 import { hashOf, KeyPositions, NO_POSITION } from '../../backup/backend/key-positions.ts';
 import { keyOf } from '../../backup/backend/key-value.ts';
-import { checkRevisionKey, isTombstone, revisionOf } from '../../backup/backend/revision-key.ts';
+import { checkRevisionKey, isTombstone, laterOf, revisionOf } from '../../backup/backend/revision-key.ts';
 import { databaseIn } from '../../backup/backend/snapshot-file.ts';
-import type { Full } from '../../backup/log/full.ts';
+import { type Full, revisionOf as revisionOfFull } from '../../backup/log/full.ts';
+import type { LogRun } from '../../backup/log/log-runs.ts';
+import type { Ancestry } from '../../backup/restore/ancestry.ts';
 import { copyFull, noUsableFull } from '../../backup/restore/archive-source.ts';
+import { RestoreError } from '../../backup/restore/restore-error.ts';
 import type { RestoreOptions } from '../../backup/restore/restore-options.ts';
 import { fullsToTry, type SkippedFull } from '../../backup/restore/restore-plan.ts';
 import { isUnusableFull } from '../../backup/restore/splice-restore.ts';
@@ -14,7 +17,7 @@ import { describeError } from '../../base/errors.ts';
 import { type Reading, revisionsIn } from './changes.ts';
 import { type Entry, entryOf } from './entry.ts';
 import { RecordSpool } from './record-spool.ts';
-import type { Selection } from './selection.ts';
+import { isOneKey, type Selection } from './selection.ts';
 
 export type KeysAtOptions = Reading & Pick<RestoreOptions, 'plan' | 'work' | 'onProgress'>;
 
@@ -29,8 +32,14 @@ export interface PastKeys extends AsyncIterable<Entry> {
 
 /** Remembers the latest record of a key, or with `null` that the key was deleted. */
 type Note = (key: Buffer, record: Uint8Array | null) => Promise<void>;
-/** Notes every version of the keys, oldest first. */
-type Fill = (note: Note) => Promise<void>;
+/**
+ * Notes versions of the keys. The last that is noted of a key is its latest.
+ * @param noted the keys that `note` has kept so far
+ */
+type Fill = (note: Note, noted: KeyPositions) => Promise<void>;
+
+/** The newest part of the log that is read first. Each further part is twice as long. */
+const FIRST_PART_REVISIONS = 4096n;
 
 /**
  * Reads the selected keys at the plan's revision, from a full backup and the log. Iteration is in key order. Only the
@@ -54,11 +63,12 @@ export async function readKeysAt<T>(
   const skipped = [...plan.skipped];
   for await (const full of fullsToTry(plan)) {
     try {
-      const result = await collect(async (note) => {
-        const span = { after: await readFullKeys(full, selection, note, options), last: plan.revision };
-        for await (const { events } of revisionsIn(span, plan.ancestry, selection, options))
-          for (const { key, change, keyValue } of events)
-            await note(key, change === 'deleted' ? null : keyValue);
+      const result = await collect(async (note, noted) => {
+        const span = { after: revisionOfFull(full), last: plan.revision };
+        await readNewestFirst({ ...options, ancestry: plan.ancestry, span, selection }, note, noted);
+
+        const rest = withoutNoted(selection, noted);
+        if (rest !== null) await readFullKeys(full, rest, note, options);
       });
       return { result, skipped };
     } catch (error) {
@@ -67,6 +77,46 @@ export async function readKeysAt<T>(
     }
   }
   throw noUsableFull(plan, skipped);
+}
+
+interface LogPart extends Reading, Wanted {
+  readonly ancestry: Ancestry;
+}
+
+/** Notes the latest version of each selected key that an unbroken part of the log changes, and few of the others. */
+export async function readNewestFirst(log: LogPart, note: Note, noted: KeyPositions): Promise<void> {
+  const { span, ancestry } = log;
+  const read = async (part: LogRun, selection: Selection): Promise<void> => {
+    for await (const { events } of revisionsIn(part, ancestry, selection, log))
+      for (const { key, change, keyValue } of events) await note(key, change === 'deleted' ? null : keyValue);
+  };
+
+  for (let { last } = span, length = FIRST_PART_REVISIONS; last > span.after; last -= length, length *= 2n) {
+    const rest = withoutNoted(log.selection, noted);
+    if (rest === null) return;
+
+    const after = laterOf(last - length, span.after);
+    try {
+      await read({ after, last }, rest);
+    } catch (error) {
+      if (!(error instanceof RestoreError) || after === span.after) throw error;
+      // Only a reader that comes from the start can tell how far the log is sound.
+      return await read({ after: span.after, last }, rest);
+    }
+  }
+}
+
+/** Leaves out the keys that have been noted by now, but not those that will be. Returns `null` if none is left. */
+function withoutNoted(selection: Selection, noted: KeyPositions): Selection | null {
+  const { count } = noted;
+  if (count === 0) return selection;
+  if (isOneKey(selection)) return null;
+
+  const isNoted = (key: Buffer): boolean => {
+    const number = noted.find(key, hashOf(key));
+    return number >= 0 && number < count;
+  };
+  return { ...selection, has: (key) => selection.has(key) && !isNoted(key) };
 }
 
 /** Reads the selected keys of a database as they were at the end of `span`, if they were written within it. */
@@ -86,12 +136,11 @@ export async function keysIn(
 export async function spool(file: WorkFile, signal: AbortSignal, fill: Fill): Promise<PastKeys> {
   const [records, positions] = [new RecordSpool(file), new KeyPositions()];
   try {
-    await fill(async (key, record) =>
-      positions.set(
-        positions.add(key, hashOf(key)),
-        record === null ? NO_POSITION : await records.add(record),
-      ),
-    );
+    const note: Note = async (key, record) => {
+      const position = record === null ? NO_POSITION : await records.add(record);
+      positions.set(positions.add(key, hashOf(key)), position);
+    };
+    await fill(note, positions);
   } catch (error) {
     await file.remove();
     throw error;
@@ -110,13 +159,12 @@ export async function spool(file: WorkFile, signal: AbortSignal, fill: Fill): Pr
   };
 }
 
-/** Returns the revision of the full backup. */
 async function readFullKeys(
   full: Full,
   selection: Selection,
   note: Note,
   options: KeysAtOptions,
-): Promise<bigint> {
+): Promise<void> {
   const { plan, work, signal } = options;
   const copy = await work.newFile('full');
   try {
@@ -124,8 +172,10 @@ async function readFullKeys(
     const backend = await openBackend(databaseIn(copy));
     if (backend.compactRevision > plan.revision)
       throw new BackendError('malformed', `the backup was compacted at revision ${backend.compactRevision}`);
+    if (backend.revision < revisionOfFull(full))
+      throw new BackendError('malformed', `the backup ends at revision ${backend.revision}`);
+
     await readKeys(backend, { selection, span: { after: 0n, last: plan.revision }, signal }, note);
-    return backend.revision;
   } finally {
     await copy.remove();
   }

@@ -1,5 +1,5 @@
-import { objectKeyOf } from '../kubernetes/keys.ts';
-import { matchNames, type ObjectName } from '../kubernetes/names.ts';
+import { etcdPrefixIn, objectKeyOf } from '../kubernetes/keys.ts';
+import { keyOfName, matchNames, type ObjectName } from '../kubernetes/names.ts';
 
 /** The keys that a command works on. An empty prefix selects all keys. */
 export type Scope =
@@ -16,13 +16,15 @@ export interface Selection {
 
 const ZERO = Buffer.from([0]);
 
+/** The keys that show where a control plane keeps its objects. */
+export const HEARTBEATS: Selection = { ...withPrefix(Buffer.of()), has: (key) => etcdPrefixIn(key) !== null };
+
 export function selectionOf(scope: Scope): Selection {
   if (scope.kind === 'object') return withNames(scope.names, scope.etcdPrefix);
 
   const bytes = Buffer.from(scope.text);
   if (scope.kind === 'prefix') return withPrefix(bytes);
-  if (scope.kind !== 'namespace')
-    return { from: bytes, to: keyAfter(bytes), has: (key) => key.equals(bytes) };
+  if (scope.kind !== 'namespace') return withKey(bytes);
   const all = withPrefix(Buffer.from(`${scope.etcdPrefix}/`));
   const prefixes = [scope.etcdPrefix];
   return {
@@ -36,7 +38,23 @@ export function namedBy(scope: Scope): (key: Buffer) => boolean {
   return scope.kind === 'key' || scope.kind === 'object' ? selectionOf(scope).has : () => false;
 }
 
+export function isOneKey({ from, to }: Selection): boolean {
+  return to.equals(keyAfter(from));
+}
+
+function withKey(wanted: Buffer): Selection {
+  return {
+    from: wanted,
+    to: keyAfter(wanted),
+    has: (key) => key.length === wanted.length && key.equals(wanted),
+  };
+}
+
 function withNames(names: readonly ObjectName[], etcdPrefix: string): Selection {
+  const [first] = names;
+  const onlyKey = first !== undefined && names.length === 1 ? keyOfName(first, etcdPrefix) : null;
+  if (onlyKey !== null) return withKey(onlyKey);
+
   const isNamed = matchNames(names);
   const has = (key: Buffer): boolean => {
     const object = objectKeyOf(key, [etcdPrefix]);
@@ -54,6 +72,11 @@ function withPrefix(prefix: Buffer): Selection {
   return {
     from: prefix.length === 0 ? ZERO : prefix,
     to: to.length === 0 ? ZERO : to,
-    has: (key) => prefix.every((byte, at) => byte === key[at]),
+    has: (key) => startsWith(key, prefix),
   };
+}
+
+function startsWith(key: Buffer, prefix: Buffer): boolean {
+  for (let at = 0; at < prefix.length; at += 1) if (key[at] !== prefix[at]) return false;
+  return true;
 }

@@ -11,7 +11,7 @@ import { etcdPrefixIn } from '../kubernetes/keys.ts';
 import { entryOf } from './entry.ts';
 import { type FoundScope, type GivenScope, type PastState, resolveScope } from './history.ts';
 import { keysIn, readKeys } from './keys-at.ts';
-import { selectionOf } from './selection.ts';
+import { HEARTBEATS } from './selection.ts';
 import { mayBeOfCluster } from './snapshot-cluster.ts';
 
 /* A snapshot file in place of an archive. It has every revision since etcd's last compaction, but no times. */
@@ -97,8 +97,7 @@ export async function findSnapshotScope(
   needsPrefixes: boolean,
 ): Promise<FoundScope> {
   return await resolveScope(given, needsPrefixes, async () => {
-    const all = selectionOf({ kind: 'prefix', text: '' });
-    const renewed = await snapshot.keys({ ...all, has: (key) => etcdPrefixIn(key) !== null });
+    const renewed = await snapshot.keys(HEARTBEATS);
     const prefixes = await Array.fromAsync(renewed, ({ key }) => etcdPrefixIn(key) ?? []);
     return [...new Set(prefixes.flat())].sort();
   });

@@ -37,7 +37,10 @@ export class ApiType {
 
   /** The way to the field that has this name in JSON. It has several steps if that is inline, and none if unknown. */
   stepsTo(name: string): readonly ApiStep[] {
-    const steps = this.#steps.get(name) ?? this.#findSteps(name);
+    const known = this.#steps.get(name);
+    if (known !== undefined) return known;
+
+    const steps = this.#findSteps(name);
     this.#steps.set(name, steps);
     return steps;
   }

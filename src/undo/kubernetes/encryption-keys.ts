@@ -31,7 +31,7 @@ export async function encryptionKeysAt(
       const name = record && (encryptionKeyOf(entryOf(record).value) ?? 'identity');
       const use = name === null ? NO_POSITION : numberOfUse(`${object.etcdPrefix}/${object.resource}`, name);
       positions.set(positions.add(key, hashOf(key)), use);
-    });
+    }, positions);
 
     return Array.from(positions.sortedPositions()).flatMap((number) => uses[number] ?? []);
   });

@@ -1,21 +1,20 @@
 import { crc32 } from 'node:zlib';
 import { jsonOf } from '../../base/body.ts';
-import { decodeFields, type ProtoFields } from '../../etcd/protobuf.ts';
+import { decodeFields, FieldCursor } from '../../etcd/protobuf.ts';
 import { bufferOf } from '../history/entry.ts';
+import { RecentMap } from '../history/recent-map.ts';
 import { type ApiStep, type ApiType, isProtobuf, NO_TYPE, openEnvelope } from './api-types.ts';
 
 const OPENING_BRACE = 0x7b;
 
 /**
  * Reads a stored object in protobuf or JSON. A path has the names of JSON, such as `spec.nodeName`.
- * A part is decoded when it is first read, which throws an `EtcdError` if it is malformed.
+ * A part is decoded when it is read, which throws an `EtcdError` if it is malformed.
  */
 export class Fields {
   /** The bytes of a protobuf message, parsed JSON, or a scalar of either. */
   readonly #node: unknown;
   readonly #type: ApiType;
-  #decoded: ProtoFields | undefined;
-  #children: Map<string, readonly Fields[]> | undefined;
 
   constructor(node: unknown, type: ApiType) {
     this.#node = node;
@@ -37,25 +36,22 @@ export class Fields {
   }
 
   each(path: string): readonly Fields[] {
-    const dot = path.indexOf('.');
-    if (dot < 0) return this.#step(path);
-
-    const rest = path.slice(dot + 1);
-    return this.#step(path.slice(0, dot)).flatMap((child) => child.each(rest));
+    let found: readonly Fields[] = [this];
+    for (const step of stepsOf(path)) {
+      const children: Fields[] = [];
+      for (const parent of found) {
+        const type = parent.#type.stepsTo(step).at(-1)?.type ?? NO_TYPE;
+        for (const node of parent.nodesAt(step)) children.push(new Fields(node, type));
+      }
+      found = children;
+    }
+    return found;
   }
 
   /** Leaves out empty values. */
   texts(path: string): readonly string[] {
-    const dot = path.lastIndexOf('.');
-    const parents = dot < 0 ? [this] : this.each(path.slice(0, dot));
     const texts: string[] = [];
-
-    for (const parent of parents) {
-      for (const node of parent.nodesAt(path.slice(dot + 1))) {
-        const text = textOf(node);
-        if (text !== '') texts.push(text);
-      }
-    }
+    for (const { text } of this.each(path)) if (text !== '') texts.push(text);
     return texts;
   }
 
@@ -84,7 +80,7 @@ export class Fields {
 
     const numbers = without.map((name) => this.#type.stepsTo(name)[0]?.number);
     let sum = earlier;
-    for (const [number, values] of this.#decode(node)) {
+    for (const [number, values] of decodeFields(node)) {
       if (numbers.includes(number)) continue;
       for (const value of values)
         sum = crc32(typeof value === 'bigint' ? String(value) : value, (sum + number) >>> 0);
@@ -92,42 +88,40 @@ export class Fields {
     return sum;
   }
 
-  #step(step: string): readonly Fields[] {
-    const known = this.#children?.get(step);
-    if (known !== undefined) return known;
-
-    const type = this.#type.stepsTo(step).at(-1)?.type ?? NO_TYPE;
-    const children = this.nodesAt(step).map((node) => new Fields(node, type));
-    this.#children ??= new Map();
-    this.#children.set(step, children);
-    return children;
-  }
-
   /** The values of one field as they are stored. */
   nodesAt(step: string): readonly unknown[] {
     const node = this.#node;
-    if (node instanceof Uint8Array) return valuesAt(this.#decode(node), this.#type.stepsTo(step));
+    if (node instanceof Uint8Array) return valuesAt(node, this.#type.stepsTo(step));
     if (typeof node !== 'object' || node === null) return [];
     return [Reflect.get(node, step) ?? []].flat();
-  }
-
-  #decode(bytes: Uint8Array): ProtoFields {
-    this.#decoded ??= decodeFields(bytes);
-    return this.#decoded;
   }
 }
 
 export const NO_FIELDS = new Fields(null, NO_TYPE);
 
-export function textOf(node: unknown): string {
-  return String(node instanceof Uint8Array ? bufferOf(node) : node);
+/** A summary follows the same few paths millions of times. */
+const splitPaths = new RecentMap<readonly string[]>();
+
+function stepsOf(path: string): readonly string[] {
+  const known = splitPaths.get(path);
+  if (known !== undefined) return known;
+
+  const steps = path.split('.');
+  splitPaths.set(path, steps);
+  return steps;
 }
 
-function valuesAt(fields: ProtoFields, steps: readonly ApiStep[]): readonly unknown[] {
-  const values = (steps[0] && fields.get(steps[0].number)) ?? [];
+export function textOf(node: unknown): string {
+  return node instanceof Uint8Array ? bufferOf(node).toString() : String(node);
+}
+
+/** Stepping through a message for each field costs less than making objects of all its fields once. */
+function valuesAt(message: Uint8Array, steps: readonly ApiStep[]): readonly unknown[] {
+  const number = steps[0]?.number;
+  const values: unknown[] = [];
+  for (const field = new FieldCursor(message); field.next(); )
+    if (field.number === number) values.push(field.value());
   if (steps.length < 2) return values;
 
-  return values.flatMap((inline) =>
-    inline instanceof Uint8Array ? valuesAt(decodeFields(inline), steps.slice(1)) : [],
-  );
+  return values.flatMap((inline) => (inline instanceof Uint8Array ? valuesAt(inline, steps.slice(1)) : []));
 }

@@ -22,11 +22,8 @@ const OBJECT =
 /** Returns `null` unless this is the key of an object below one of the prefixes. */
 export function objectKeyOf(key: Buffer, etcdPrefixes: readonly string[]): ObjectKey | null {
   const text = key.toString();
-  // One control plane's prefix may lie below another's.
-  const [etcdPrefix] = etcdPrefixes
-    .filter((each) => text.startsWith(`${each}/`))
-    .sort((a, b) => b.length - a.length);
-  if (etcdPrefix === undefined) return null;
+  const etcdPrefix = findPrefixOf(text, etcdPrefixes);
+  if (etcdPrefix === null) return null;
 
   const [, resource, namespace = null, name] = OBJECT.exec(text.slice(etcdPrefix.length)) ?? [];
   if (resource === undefined || name === undefined) return null;
@@ -34,11 +31,25 @@ export function objectKeyOf(key: Buffer, etcdPrefixes: readonly string[]): Objec
   return { key: text, etcdPrefix, resource, name, namespace: isNamespace ? name : namespace, isNamespace };
 }
 
+/** One control plane's prefix may lie below another's, so the longest counts. */
+function findPrefixOf(key: string, etcdPrefixes: readonly string[]): string | null {
+  let found: string | null = null;
+  for (const prefix of etcdPrefixes) {
+    const isAbove = key[prefix.length] === '/' && key.startsWith(prefix);
+    if (isAbove && prefix.length >= (found?.length ?? 0)) found = prefix;
+  }
+  return found;
+}
+
 export const namespaceKeyOf = (etcdPrefix: string, name: string): Buffer =>
   Buffer.from(`${etcdPrefix}/namespaces/${name}`);
 
 /** Matches the keys that a control plane renews every few seconds. */
-const HEARTBEAT = /^(.*)\/(?:masterleases|leases\/kube-system)\/[^/]+$/s;
+const HEARTBEAT = /\/(?:masterleases|leases\/kube-system)\/[^/]+$/;
 
 /** Returns the `--etcd-prefix` of the control plane that writes this key regularly, or `null` for any other key. */
-export const etcdPrefixIn = (key: Buffer): string | null => HEARTBEAT.exec(key.toString())?.[1] ?? null;
+export function etcdPrefixIn(key: Buffer): string | null {
+  const text = key.toString();
+  const end = text.search(HEARTBEAT);
+  return end < 0 ? null : text.slice(0, end);
+}

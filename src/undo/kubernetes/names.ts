@@ -62,6 +62,15 @@ export function matchNames(names: readonly ObjectName[]): (object: ObjectKey) =>
   };
 }
 
+/** Returns `null` unless the name can stand for only one key. */
+export function keyOfName({ kind, namespace, name }: ObjectName, etcdPrefix: string): Buffer | null {
+  const resource = findOwnKind(kind)?.resource;
+  // What is stored with its API group may lie below the prefix of an aggregated server.
+  if (resource === undefined || resource.includes('.')) return null;
+
+  return Buffer.from([etcdPrefix, resource, ...(namespace === null ? [] : [namespace]), name].join('/'));
+}
+
 function findOwnKind(kind: string): ReturnType<typeof findBuiltIn> {
   const [word = '', ...group] = kind.split('.');
   const builtIn = BUILT_IN_GROUP.test(group.join('.')) ? findBuiltIn(word) : undefined;

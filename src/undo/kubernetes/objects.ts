@@ -40,7 +40,6 @@ const HEADER_BYTES_MAX = 16;
 
 /** Reads a value in protobuf or JSON. */
 export function objectOf(key: ObjectKey, value: Buffer): KubeObject {
-  const header = value.toString('latin1', 0, HEADER_BYTES_MAX);
   try {
     const stored = Fields.ofValue(value);
     const [metadata] = stored.each('metadata');
@@ -50,6 +49,7 @@ export function objectOf(key: ObjectKey, value: Buffer): KubeObject {
     if (!(error instanceof EtcdError)) throw error;
   }
 
+  const header = value.toString('latin1', 0, HEADER_BYTES_MAX);
   return {
     ...key,
     isReadable: false,

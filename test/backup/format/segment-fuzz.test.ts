@@ -4,6 +4,7 @@ import { expect } from 'vitest';
 import type * as z from 'zod';
 import { ArchiveError } from '../../../src/backup/errors.ts';
 import {
+  bodyOf,
   COMPACT_KINDS,
   createCompactDecoder,
   createCompactEncoder,
@@ -59,10 +60,11 @@ fuzzTest(
         ...createCompactDecoder('sample', { hash, sizeBytes: endBytes })(bytes.subarray(endBytes)),
       ];
       const encoder = createCompactEncoder(hash);
-      const altered = (random.chance(0.2) ? random.shuffle(frames) : frames).map(({ kind, body }) =>
+      const altered = (random.chance(0.2) ? random.shuffle(frames) : frames).map((frame) =>
         encoder.encode(
-          kinds.find((name) => COMPACT_KINDS[name] === kind && random.chance(0.95)) ?? random.pick(kinds),
-          random.chance(0.3) ? alteredBytes(body, random) : body,
+          kinds.find((name) => COMPACT_KINDS[name] === frame.kind && random.chance(0.95)) ??
+            random.pick(kinds),
+          random.chance(0.3) ? alteredBytes(bodyOf(frame), random) : bodyOf(frame),
         ),
       );
       reach(await readAll(Buffer.concat([bytes.subarray(0, endBytes), ...altered]), random).catch(refusal));

@@ -2,12 +2,13 @@ import { expect, test } from 'vitest';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import type { RestoreTarget } from '../../../src/backup/restore/restore-target.ts';
 import { historyOf, periodOf } from '../../../src/undo/history/changes.ts';
-import { mayDiffer } from '../../../src/undo/history/history.ts';
+import { keysToCompare } from '../../../src/undo/history/history.ts';
 import { keysAt } from '../../../src/undo/history/keys-at.ts';
 import { selectionOf } from '../../../src/undo/history/selection.ts';
 import { createMemoryWorkDirectory } from '../../backup/memory-work-directory.ts';
 import { ModelArchive, puts, snapshotOf } from '../../backup/recovery/model-archive.ts';
 import { never } from '../../backup/sample-log.ts';
+import { historyIn } from './model-history.ts';
 
 const ALL = selectionOf({ kind: 'prefix', text: '' });
 const HEAD = { kind: 'head' } as const;
@@ -103,10 +104,10 @@ test('a missing segment is a gap', async () => {
   expect(await story(model, null, HEAD)).toBe('4 5 gap(6-7) 8 9');
   expect(await story(model, revision(5), time(6))).toBe('5 gap(6-7)');
   expect(await story(model, time(7), HEAD)).toBe('gap(6-7) 8 9');
-  const plan = async (target: RestoreTarget) =>
-    await planRestore(model.archive, target, { nowMs: 1e6, signal: never });
-  const history = { archive: model.archive, signal: never };
-  expect(await mayDiffer(history, await plan(revision(4)), await plan(HEAD), ALL)).toBe(ALL);
+  const history = historyIn(model);
+  const [before, after] = [await history.plan('4', undefined), await history.plan('head', undefined)];
+  const compared = await keysToCompare(history, before, after, ALL);
+  expect(compared.map(({ count }) => count)).toEqual([3, 5]);
   model.store.objects.delete(first);
   expect(await story(model, null, HEAD)).toBe('gap(4-7) 8 9');
 });
