@@ -9,7 +9,7 @@ import { type RevisionEvents, readEvent } from '../src/backup/format/events.ts';
 import type { ArchiveStore } from '../src/backup/store/store-port.ts';
 import { never } from '../test/backup/sample-log.ts';
 import { type ArchivePlace, openPlace, placeIn, startBenchS3 } from './archive-place.ts';
-import { putEvent } from './backend-data.ts';
+import { replayed } from './backend-data.ts';
 import { snapshotRestoreProgram } from './bench-etcd.ts';
 import { type Benchmark, type BenchResult, summarise } from './harness.ts';
 import { readRecording, recordedPuts } from './recording.ts';
@@ -19,7 +19,7 @@ import { type ArchiveContent, writeArchive } from './written-archive.ts';
 const COUNTS = [50_000, 1_000_000];
 const LATENCY_MS = 20;
 
-/** Measures the size of an archive of Kubernetes' writes, and how long it takes to read a long log. */
+/** Measures the size of an archive of Kubernetes' writes, and how long it takes to restore from a long log. */
 export const archiveLog: Benchmark = async (repeats, note) => {
   const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-bench-'));
   const s3 = await startBenchS3();
@@ -57,21 +57,8 @@ export const archiveLog: Benchmark = async (repeats, note) => {
 /** The recorded snapshot, and then its puts again and again. */
 function contentOf(count: number, perSecond: number): ArchiveContent {
   const { events, snapshot } = readRecording();
-  const puts = recordedPuts();
-  const writes = function* (after: bigint): Generator<RevisionEvents> {
-    const living = new Map<string, { createRevision: bigint; version: bigint }>();
-    for (const { type, key, createRevision, version } of events.map(readEvent)) {
-      if (type === 'put') living.set(String(Buffer.from(key)), { createRevision, version });
-      else living.delete(String(Buffer.from(key)));
-    }
-    for (let index = 0; index < count; index += 1) {
-      const { key, value } = puts[index % puts.length] ?? readEvent(new Uint8Array());
-      const [name, revision] = [String(Buffer.from(key)), after + BigInt(index + 1)];
-      const { createRevision = revision, version = 0n } = living.get(name) ?? {};
-      living.set(name, { createRevision, version: version + 1n });
-      yield { revision, events: [putEvent({ key, value, createRevision, revision, version: version + 1n })] };
-    }
-  };
+  const writes = (after: bigint): Iterable<RevisionEvents> =>
+    replayed(recordedPuts(), { before: events.map(readEvent), after, count });
   const full = { [Symbol.asyncIterator]: () => Readable.from([snapshot])[Symbol.asyncIterator]() };
   return { full, writes, count, perSecond };
 }
@@ -114,13 +101,12 @@ async function timesOf(
   const commands = {
     'restore from a directory': restore,
     [`restore from S3 with ${LATENCY_MS} ms`]: [...restore, ...fromS3.args],
-    'log --summary': ['backup', 'log', '--summary', '--from', '1h ago'],
   };
   const runs = new Map<string, Run[]>(Object.keys(commands).map((name) => [name, []]));
   const baselines: number[] = [];
   for (let repeat = 0; repeat < repeats; repeat += 1) {
     for (const [name, args] of Object.entries(commands)) {
-      runs.get(name)?.push(await runCommand(directory, args, fromS3.environment));
+      runs.get(name)?.push(await runCommand(directory, args, { environment: fromS3.environment }));
       await rm(data, { recursive: true, force: true });
     }
     const startedMs = performance.now();

@@ -3,6 +3,7 @@ import { revisionKey } from '../src/backup/backend/revision-key.ts';
 import { sealSnapshot } from '../src/backup/backend/snapshot-file.ts';
 import type { SpliceBatch } from '../src/backup/backend/splice.ts';
 import { BoltWriter } from '../src/backup/bolt/writer.ts';
+import { type EtcdEvent, type RevisionEvents, readEvent } from '../src/backup/format/events.ts';
 import { encodeFields } from '../src/etcd/protobuf.ts';
 import { createLocalFile } from '../src/runtime/machine/local-file.ts';
 import { scatteringWriter } from '../test/backup/bolt/scattered-pages.ts';
@@ -30,7 +31,44 @@ const keyValue = ({ key, value, createRevision, revision, version }: Put): Buffe
     [5, value],
   ]);
 
-export const putEvent = (put: Put): Buffer => encodeFields([[2, keyValue(put)]]);
+const putEvent = (put: Put): Buffer => encodeFields([[2, keyValue(put)]]);
+
+function deleteEvent(key: Uint8Array, revision: bigint): Buffer {
+  const tombstone = keyValue({ key, value: Buffer.of(), createRevision: 0n, revision, version: 0n });
+  return encodeFields([
+    [1, 1n],
+    [2, tombstone],
+  ]);
+}
+
+/**
+ * Repeats recorded writes as the `count` revisions that follow `after`.
+ * @param log.before the writes that the store already has
+ */
+export function* replayed(
+  recorded: readonly EtcdEvent[],
+  log: { readonly before: readonly EtcdEvent[]; readonly after: bigint; readonly count: number },
+): Generator<RevisionEvents> {
+  const living = new Map<string, Pick<Put, 'createRevision' | 'version'>>();
+  const remember = ({ type, key, createRevision, version }: EtcdEvent): void => {
+    if (type === 'put') living.set(String(Buffer.from(key)), { createRevision, version });
+    else living.delete(String(Buffer.from(key)));
+  };
+  for (const event of log.before) remember(event);
+
+  for (let index = 0; index < log.count; index += 1) {
+    const { type, key, value } = recorded[index % recorded.length] ?? readEvent(new Uint8Array());
+    const revision = log.after + BigInt(index + 1);
+    const { createRevision = revision, version = 0n } = living.get(String(Buffer.from(key))) ?? {};
+    const event =
+      type === 'put'
+        ? putEvent({ key, value, createRevision, revision, version: version + 1n })
+        : deleteEvent(key, revision);
+
+    remember(readEvent(event));
+    yield { revision, events: [event] };
+  }
+}
 
 let objects: Buffer | undefined;
 

@@ -5,7 +5,7 @@ import { acceptedEtcds, type EtcdBinary, restoreProgram } from '../test/real-etc
 import { MissingRequirement } from './harness.ts';
 
 /** A single-member etcd cluster for a benchmark. */
-export type BenchEtcd = Pick<LoneEtcd, 'url' | 'stop'>;
+export type BenchEtcd = Pick<LoneEtcd, 'url' | 'client' | 'etcd3' | 'stop'>;
 
 /** The default options of a cluster's members, with a quota that is large enough for the benchmarks. */
 export const TUNING = {

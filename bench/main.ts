@@ -13,6 +13,8 @@ const COMPARING: Loaders = {
   archiving: async (builds) => (await import('./size/archiving.ts')).archivingOf(builds, sized(128, 300)),
   day: async (builds) => (await import('./size/day.ts')).dayOf(builds, sized(384, HALF_IDLE_RATE), skipped),
   follow: async (builds) => (await import('./size/follow.ts')).benchFollow(builds, sized(32, 300)),
+  history: async (builds) =>
+    (await import('./history.ts')).historyOf(builds, sized(100).sizeMib, Number(values.rate) || null),
   largest: async (builds) => (await import('./size/benchmarks.ts')).largestOf(builds, sized(6144)),
   'move-in': async (builds) => (await import('./move-in.ts')).moveInOf(builds, sizesMib),
   pause: async (builds) => (await import('./pause.ts')).pauseOf(builds),
@@ -87,7 +89,7 @@ if (!areNamesKnown || !areSizesValid || !areCountsValid || !arePartsKnown || !ca
       '         [--against CHECKOUT] [--profiles DIRECTORY] [--skip PART,…]\n' +
       `NAME is one of ${Object.keys(BENCHMARKS).join(', ')}; N is at least 1.\n` +
       `--sizes lists the store sizes for recovery, move-in and undo, each from 0 to ${SIZE_MIB_MAX} MiB.\n` +
-      '--size and --rate are the store size and the writes a second for archiving, day, bad-day, follow, limits and largest.\n' +
+      '--size and --rate are the store size and the writes a second for archiving, day, bad-day, follow, history, limits and largest.\n' +
       '--size is also the largest store for stall, and the store for follow-large.\n' +
       '--mem is the memory of each member for limits.\n' +
       '--against also measures the build in another checkout, and --profiles keeps CPU profiles.\n' +
@@ -104,7 +106,9 @@ try {
   const builds = findBuilds(values, note);
   if (positionals.some((name) => name in COMPARING)) note(`etcd ${benchBinary().version.text}`);
   if (
-    positionals.some((name) => /^(archiv|follow|recovery|move-in|undo|day|bad-day|limits|largest)/.test(name))
+    positionals.some((name) =>
+      /^(archiv|follow|history|recovery|move-in|undo|day|bad-day|limits|largest)/.test(name),
+    )
   )
     await (await import('./kubernetes-writes.ts')).recordKubernetes(note);
   for (const load of loaders) {

@@ -19,16 +19,13 @@ const PREFIX = 'bench/00000001';
 const LARGE_PREFIX = 'bench/00000';
 const MEMORY_MB_MAX = 200;
 const AIMS: Readonly<Record<string, Pick<Comparison, 'aim' | 'judged'>>> = {
-  log: { aim: 1, judged: 'value' },
-  'log --summary': { aim: 1, judged: 'value' },
-  get: { aim: 0.33 },
   'undo of 100 keys': { aim: 1 },
   // The baseline does not write, so it says little about this.
   [`undo of ${WRITES} keys`]: { aim: 20, judged: 'value' },
 };
 
 /**
- * Measures `backup log`, `get`, `diff` and `undo`. The baseline restores the archive, starts an etcd on it and reads
+ * Measures `backup undo`. The baseline restores the archive, starts an etcd on it and reads
  * 100 keys. An undo also writes its keys to a cluster of three members.
  */
 export const undoOf =
@@ -53,23 +50,14 @@ async function measure(
   repeats: number,
   note: (line: string) => void,
 ): Promise<BenchResult[]> {
-  const first = await fillArchive(directory, sizeMib * KEYS_PER_MIB);
-  const commands = {
-    log: ['log', '--from', '1h ago'],
-    'log --summary': ['log', '--from', '1h ago', '--summary'],
-    get: ['get', PREFIX, '--prefix', '--values'],
-    'diff of all keys': ['diff', String(first), 'head'],
-  };
-  const runs = new Map<string, Run[]>();
+  await fillArchive(directory, sizeMib * KEYS_PER_MIB);
   const baselines: number[] = [];
   for (let repeat = 1; repeat <= repeats; repeat += 1) {
     note(`repeat ${repeat} of ${repeats}`);
-    for (const [name, args] of Object.entries(commands))
-      runs.set(name, [...(runs.get(name) ?? []), await runCommand(directory, ['backup', ...args])]);
     baselines.push(await secondsByRestore(directory));
   }
   note('undoing');
-  for (const [name, all] of await undoRuns(directory, repeats)) runs.set(name, all);
+  const runs = await undoRuns(directory, repeats);
   return [...runs].flatMap(([name, all]) => {
     const aim = AIMS[name] ?? { aim: 2 };
     const [times, peaks] = [all.map(({ seconds }) => seconds), all.map(({ peakMb }) => peakMb)];
@@ -113,8 +101,8 @@ async function undoRuns(directory: string, repeats: number): Promise<ReadonlyMap
   }
 }
 
-/** Archives a full backup, and writes that are spread over the last half hour. Returns the full backup's revision. */
-async function fillArchive(directory: string, keys: number): Promise<bigint> {
+/** Archives a full backup, and writes that are spread over the last half hour. */
+async function fillArchive(directory: string, keys: number): Promise<void> {
   const full = join(directory, 'full.db');
   await writeFull(full, keys);
   await writeArchive(await openDirectoryArchiveStore(join(directory, 'archive')), {
@@ -124,7 +112,6 @@ async function fillArchive(directory: string, keys: number): Promise<bigint> {
     perSecond: 50,
   });
   await rm(full);
-  return BigInt(keys + 1);
 }
 
 async function secondsByRestore(directory: string): Promise<number> {

@@ -1,0 +1,116 @@
+import { createReadStream } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { readEvent } from '../src/backup/format/events.ts';
+import { openDirectoryArchiveStore } from '../src/runtime/archive/directory-archive-store.ts';
+import { never } from '../test/backup/sample-log.ts';
+import { KEYS_PER_MIB, replayed, writeFull } from './backend-data.ts';
+import { startBenchEtcd } from './bench-etcd.ts';
+import { type Build, inTurn } from './builds.ts';
+import { Figures } from './figures.ts';
+import type { Benchmark } from './harness.ts';
+import { readRecording } from './recording.ts';
+import { runCommand } from './run-command.ts';
+import { writeArchive } from './written-archive.ts';
+
+/** Writes a second of a usual cluster, and of a busy one. */
+const RATES = [30, 300];
+const HOUR_SECONDS = 3600;
+const LEASE = 'lease/kube-node-lease/node-7';
+/** Selects 100 keys that only the full backup has. */
+const OLD_PREFIX = 'bench/00000001';
+
+interface Command {
+  readonly name: string;
+  readonly args: readonly string[];
+  /** The highest acceptable ratio to release 0.9. */
+  readonly aim: number;
+  /** Whether release 0.9 lacks it. */
+  readonly isNew?: true;
+}
+
+/** Times the commands that read one hour of Kubernetes' writes. The other build is the baseline. */
+export function historyOf(builds: readonly Build[], sizeMib: number, onlyRate: number | null): Benchmark {
+  return async (repeats, note) => {
+    const figures = new Figures(note);
+
+    for (const rate of onlyRate === null ? RATES : [onlyRate]) {
+      const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-bench-'));
+      try {
+        note(`archiving ${sizeMib} MiB and ${rate * HOUR_SECONDS} writes`);
+        const first = await archiveHour(directory, sizeMib, rate);
+        await measure({ directory, first, writes: rate * HOUR_SECONDS, builds, repeats, figures });
+      } finally {
+        await rm(directory, { recursive: true, force: true });
+      }
+    }
+    return figures.results();
+  };
+}
+
+/** Returns the revision of the full backup, which the hour follows. */
+export async function archiveHour(directory: string, sizeMib: number, perSecond: number): Promise<number> {
+  const full = join(directory, 'full.db');
+  const keys = sizeMib * KEYS_PER_MIB;
+  await writeFull(full, keys);
+
+  const count = perSecond * HOUR_SECONDS;
+  const recorded = readRecording().events.map(readEvent);
+  await writeArchive(await openDirectoryArchiveStore(join(directory, 'archive')), {
+    full: createReadStream(full),
+    writes: (after) => replayed(recorded, { before: [], after, count }),
+    count,
+    perSecond,
+  });
+
+  await rm(full);
+  return keys + 1;
+}
+
+function commandsFor(first: number, undoArgs: readonly string[]): readonly Command[] {
+  return [
+    { name: 'log', args: ['log'], aim: 1 },
+    { name: 'log of one object', args: ['log', '--object', LEASE], aim: 0.2 },
+    { name: 'log --summary', args: ['log', '--summary'], aim: 0.25 },
+    { name: 'get of a renewed object', args: ['get', '--object', LEASE, '--values'], aim: 0.2 },
+    { name: 'get -o yaml of it', args: ['get', '--object', LEASE, '-o', 'yaml'], aim: 1, isNew: true },
+    { name: 'get of an unchanged key', args: ['get', `${OLD_PREFIX}00`, '--values'], aim: 0.2 },
+    { name: 'diff of all keys', args: ['diff', String(first), 'head'], aim: 0.25 },
+    { name: 'undo of 100 keys', args: ['undo', '--prefix', OLD_PREFIX, '--yes', ...undoArgs], aim: 1 },
+  ];
+}
+
+interface Measurement {
+  readonly directory: string;
+  readonly first: number;
+  readonly writes: number;
+  readonly builds: readonly Build[];
+  readonly repeats: number;
+  readonly figures: Figures;
+}
+
+async function measure({ directory, first, writes, builds, repeats, figures }: Measurement): Promise<void> {
+  const etcd = await startBenchEtcd(directory, null);
+  try {
+    const { clusterId } = await etcd.client.status(never);
+    const middle = String(first + writes / 2);
+    const undoArgs = ['--to', middle, '--endpoints', etcd.url, '--into-other-cluster', clusterId];
+
+    for (let repeat = 0; repeat < repeats; repeat += 1) {
+      for (const { name, args, aim, isNew } of commandsFor(first, undoArgs)) {
+        for (const build of inTurn(isNew ? builds.slice(0, 1) : builds, repeat)) {
+          await etcd.etcd3.delete().prefix(OLD_PREFIX);
+          const { seconds, cpuSeconds, peakMb } = await runCommand(directory, ['backup', ...args], build);
+
+          const row = `${name}, ${writes} writes`;
+          figures.add({ name: row, unit: 's', aim }, build.name, seconds);
+          figures.add({ name: `${row}, CPU`, unit: 'CPU s', aim }, build.name, cpuSeconds);
+          figures.add({ name: `${row}, peak`, unit: 'MB', aim: 1 }, build.name, peakMb);
+        }
+      }
+    }
+  } finally {
+    await etcd.stop();
+  }
+}
