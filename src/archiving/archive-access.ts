@@ -1,5 +1,6 @@
 import type { ArchiverLimits } from '../backup/archiver/archiver-limits.ts';
 import type { ArchiverSource } from '../backup/archiver/archiver-options.ts';
+import type { EndCheckAccess } from '../backup/archiver/end-check.ts';
 import type { SpoolStorage } from '../backup/archiver/spool.ts';
 import type { Archive } from '../backup/log/archive.ts';
 import type { UpkeepPolicy } from '../backup/pass/upkeep-state.ts';
@@ -8,7 +9,6 @@ import type { ArchiveStore } from '../backup/store/store-port.ts';
 import type { Rest } from '../backup/upkeep/pace.ts';
 import type { ArchiveVerification } from '../backup/upkeep/scheduled-verification.ts';
 import type { AskedRetention } from '../backup/upkeep/stored-rule.ts';
-import type { HistoryClient } from '../etcd/history-client.ts';
 import type { Schedule } from '../protocol/options/schedule.ts';
 
 /** The way to the archive, or to its copy. */
@@ -63,7 +63,7 @@ export interface ArchiveAccess extends PlaceAccess {
   /** Connects to a member's client port. */
   readonly connect: ArchiverSource['connect'];
   /** Lets a scheduler compare a member with the archive's end. */
-  readonly connectToHistory?: (url: string) => HistoryClient;
+  readonly connectToHistory?: NonNullable<EndCheckAccess['connectToHistory']>;
   /**
    * Opens the spool, which buffers data while the store is unavailable. Resolves with `null` if data is buffered only
    * in memory. Rejects with an `ArchiveStoreError`.

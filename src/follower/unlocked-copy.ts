@@ -15,7 +15,6 @@ import { boundedStore, limited } from '../backup/store/bounded-store.ts';
 import { backoffMs } from '../base/backoff.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
-import { EtcdError } from '../etcd/port.ts';
 import { termOf } from './claim.ts';
 import { findNewestEpoch } from './followed-archive.ts';
 import type { FollowerMemory } from './follower-memory.ts';
@@ -153,7 +152,7 @@ async function assertContinued(
   const end = await readHistoryEnd(copy, epoch.document.epoch, signal);
   const evidence = await cluster.findOther(end, signal);
   if (evidence !== null) throw refuseOtherHistory(copy, `has another history than etcd: ${evidence}`);
-  if (cluster.members.length === 0) throw new EtcdError('unavailable', 'no member of etcd serves');
+  if (cluster.members.length === 0) throw new ArchiveError('missing', 'no member of etcd serves');
 
   cluster.advance(end.events);
 }

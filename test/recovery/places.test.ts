@@ -26,6 +26,11 @@ test('an archive whose mount hangs after a power cut keeps no member down, and t
 
   trial.start(...args);
   await awaitCopied(trial, await clients.awaitWrites(20));
+  await until(
+    'the spool',
+    PHASE_MS_MAX,
+    async () => (await trial.scheduler().view()).archive?.spooledBytes || null,
+  );
   await trial.issue('alice');
   await trial.command('backup', 'now');
   await until('the warning', PHASE_MS_MAX, async () =>

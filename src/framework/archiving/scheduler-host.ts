@@ -2,11 +2,11 @@ import type { ArchiveHost } from '../../archiving/host.ts';
 import { placesIn } from '../../archiving/places.ts';
 import type { ArchivingOptions } from '../../archiving/shared.ts';
 import { ARCHIVER_LIMITS } from '../../backup/archiver/archiver-limits.ts';
+import { EndCheck } from '../../backup/archiver/end-check.ts';
 import { type HeadStart, startHeadStart } from '../../backup/archiver/head-start.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { timesOf } from '../../reconcile/clocks.ts';
 import { openCopyToFeed, openOwnArchive } from './archive-opening.ts';
-import { EndCheck } from './end-check.ts';
 import { Passes } from './passes.ts';
 
 export interface SchedulerHost extends ArchiveHost {

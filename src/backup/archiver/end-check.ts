@@ -1,40 +1,50 @@
-import type { ArchiveAccess } from '../../archiving/archive-access.ts';
-import type { OpenedArchive } from '../../archiving/host.ts';
-import { checkHistory } from '../../backup/follow/history-check.ts';
-import { type HistoryEnd, readEndOfAncestry } from '../../backup/follow/history-end.ts';
-import { isDataError } from '../../backup/recovery/unusable-source.ts';
-import { findAncestry, withoutAncestors } from '../../backup/restore/ancestry.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError, hasCode } from '../../base/errors.ts';
 import { option, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
+import type { HistoryClient } from '../../etcd/history-client.ts';
 import { EtcdError } from '../../etcd/port.ts';
+import { checkHistory } from '../follow/history-check.ts';
+import { type HistoryEnd, readEndOfAncestry } from '../follow/history-end.ts';
+import type { Archive, Epoch } from '../log/archive.ts';
+import { isDataError } from '../recovery/unusable-source.ts';
+import { findAncestry, withoutAncestors } from '../restore/ancestry.ts';
+import type { RevisionWatcherOptions } from './revision-watcher.ts';
 
 const ANSWER_MS_MAX = 10_000;
 
+export interface EndCheckAccess extends Pick<RevisionWatcherOptions, 'connect'> {
+  readonly connectToHistory?: (url: string) => HistoryClient;
+}
+
+interface Opened {
+  readonly archive: Archive;
+  readonly epoch: Epoch;
+}
+
 interface Unchecked {
-  readonly opened: OpenedArchive;
+  readonly opened: Opened;
   readonly end: HistoryEnd;
 }
 
 /**
- * Rule F11. A site that is reverted to a snapshot keeps its epoch and uses its revisions again, and its archive may lie
+ * Rule F11 for a scheduler. A site that is reverted to a snapshot keeps its epoch and uses its revisions again, and its archive may lie
  * elsewhere. So no write and no snapshot is read for the archive until a member is seen to continue the archive's end.
  */
 export class EndCheck {
-  readonly #access: ArchiveAccess;
+  readonly #access: EndCheckAccess;
   readonly #clock: Clock;
   readonly #currentEpoch: () => number | undefined;
   #unchecked: Unchecked | null = null;
 
-  constructor(access: ArchiveAccess, clock: Clock, currentEpoch: () => number | undefined) {
+  constructor(access: EndCheckAccess, clock: Clock, currentEpoch: () => number | undefined) {
     this.#access = access;
     this.#clock = clock;
     this.#currentEpoch = currentEpoch;
   }
 
   /** Call it before each archiver. Damage must not stop the backups, so it leaves nothing to compare. */
-  async expect(opened: OpenedArchive, signal: AbortSignal): Promise<void> {
+  async expect(opened: Opened, signal: AbortSignal): Promise<void> {
     const { archive, epoch } = opened;
     if (this.#access.connectToHistory === undefined) return;
 
@@ -49,7 +59,7 @@ export class EndCheck {
     }
   }
 
-  readonly connect: ArchiveAccess['connect'] = (url, purpose) => {
+  readonly connect: EndCheckAccess['connect'] = (url, purpose) => {
     const client = this.#access.connect(url, purpose);
     if (this.#unchecked === null) return client;
 
