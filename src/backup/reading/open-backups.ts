@@ -89,7 +89,9 @@ export async function openBackups(
 
   const ends = views.flatMap((view) => view.ends);
   for (const note of spools.flatMap((spool) => describeLeftSpool(spool, ends))) onNote(note);
-  if (views.length === 0) throw failed[0]?.error;
+
+  const [failure] = failed;
+  if (failure !== undefined && views.length === 0) throw failure.error;
 
   const moments = views.length + failed.length > 1 ? wish.moments : [];
   const all = await Promise.all(views.map((view) => examine(view, moments, clock, signal)));

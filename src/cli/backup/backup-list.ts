@@ -71,7 +71,9 @@ async function surveyLocations(
       unlisted.push({ name, place, error });
     }
   }
-  if (surveys.length === 0) throw unlisted[0]?.error;
+
+  const [failure] = unlisted;
+  if (failure !== undefined && surveys.length === 0) throw failure.error;
 
   for (const location of unlisted) onNote(describeFailure(location));
   return { surveys, failed: [...failed, ...unlisted] };
