@@ -19,13 +19,11 @@ export interface MoveProxyOptions {
   readonly world: World;
   readonly old: OldEtcd;
   readonly name: string;
-  /** Whether it reports like a proxy of release 0.6. */
-  readonly isOlder: boolean;
   /** Sends one write to this URL. */
   readonly write: (url: string) => Promise<void>;
 }
 
-export function startMoveProxy({ world, old, name, isOlder, write }: MoveProxyOptions): MoveProxy {
+export function startMoveProxy({ world, old, name, write }: MoveProxyOptions): MoveProxy {
   const { clock } = world;
   const log = world.story.logger(name, { from: 'warn' });
   const unused = () => Promise.reject(new Error('nothing else is asked'));
@@ -76,7 +74,7 @@ export function startMoveProxy({ world, old, name, isOlder, write }: MoveProxyOp
     };
     void repeat(300, () => {
       const [scheduler, report] = [world.scheduler(), moveReportOf(table.routing(), false)];
-      const details = isOlder ? undefined : { waitingCalls: 0, streams: 0, read: trial.latest() };
+      const details = { waitingCalls: 0, streams: 0, read: trial.latest() };
       if (report !== null) scheduler?.noteMovingProxy({ ...report, details, id, address: name });
       const view = scheduler?.snapshot().endpointView;
       if (view != null) table.offerView(view, 'scheduler');

@@ -158,8 +158,7 @@ function sceneOf(stage: Stage, chance: Chance): Scene {
   const write = async (url: string): Promise<void> => {
     if (!(await checks.write(old, url))) checks.failedWrites += 1;
   };
-  const proxyOf = (name: string): MoveProxy =>
-    startMoveProxy({ world, old, name, write, isOlder: chance.stream(name).chance(0.2) });
+  const proxyOf = (name: string): MoveProxy => startMoveProxy({ world, old, name, write });
   return {
     ...{ ...stage, old, checks, proxies: [proxyOf('proxy-a'), proxyOf('proxy-b')] },
     later: (fromMs, toMs, act) => void world.clock.sleep(random.between(fromMs, toMs)).then(act),

@@ -224,7 +224,6 @@ test('a proxy does not return to an old cluster that loses its alarm after the c
     world,
     old,
     name: 'proxy',
-    isOlder: false,
     write: async () => void old.put('key'),
   });
   onTestFinished(proxy.stop);

@@ -147,7 +147,7 @@ export interface Modules {
   'src/reconcile/recovery/move-steps.ts': { differenceOf(): null };
   'src/reconcile/recovery/old-etcd.ts': { alarmsToLift(pass: Pass, move: Move): readonly string[] };
   'src/reconcile/recovery/old-votes.ts': typeof import('../../src/reconcile/recovery/old-votes.ts');
-  'src/reconcile/recovery/rehearsal.ts': { isOlder(): boolean };
+  'src/reconcile/recovery/rehearsal.ts': { awaitMembers(): object | null; awaitProxies(): object | null };
   'src/member/recovery/job-work.ts': typeof import('../../src/member/recovery/job-work.ts');
   'src/reconcile/recovery/new-data.ts': { isRaisedEnough(): boolean };
   'src/reconcile/recovery/outage.ts': typeof import('../../src/reconcile/recovery/outage.ts');

@@ -38,7 +38,12 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
     name: 'fence-without-trial',
     about: 'a rehearsal passes although the new members have not run (M8)',
     scenario: 'move-in',
-    replace: { 'src/reconcile/recovery/rehearsal.ts': { isOlder: () => () => true } },
+    replace: {
+      'src/reconcile/recovery/rehearsal.ts': {
+        awaitMembers: () => () => null,
+        awaitProxies: () => () => null,
+      },
+    },
   },
   {
     name: 'one-old-member-vouches',

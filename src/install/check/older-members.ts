@@ -31,7 +31,9 @@ export async function askSupervisors(options: SchedulerOptions, clock: Clock): P
   const asked = found.addresses.map(async ({ seat, url }) => {
     if (url === null) return;
 
-    const status = await connector.members.status(url, null, AbortSignal.timeout(ANSWER_MS_MAX));
+    const status = await withDeadline(clock, ANSWER_MS_MAX, never, (signal) =>
+      connector.members.status(url, null, signal),
+    );
     if (status.seat === seat) builds.set(status.slot, status.build);
   });
   await Promise.allSettled(asked);

@@ -1,6 +1,5 @@
-import { createHmac, randomBytes } from 'node:crypto';
+import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
-import { isSame } from '../../protocol/api/api-trust.ts';
 
 /*
  * An agent and its master prove to each other that they know one secret. Neither sends it, because any user can listen
@@ -27,5 +26,8 @@ export function proofOf(side: Side, { secret, challenge, nonce }: LinkHandshake)
 }
 
 export function hasProofOf(side: Side, handshake: LinkHandshake, headers: IncomingHttpHeaders): boolean {
-  return isSame(String(headers[PROOF_HEADER]), proofOf(side, handshake));
+  const given = Buffer.from(String(headers[PROOF_HEADER]));
+  const expected = Buffer.from(proofOf(side, handshake));
+
+  return given.length === expected.length && timingSafeEqual(given, expected);
 }

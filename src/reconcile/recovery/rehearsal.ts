@@ -73,9 +73,8 @@ function awaitProxies({ seen, record }: Pass, recovery: Recovery): StepOutcome |
   );
 }
 
-/** A proxy of an earlier release cannot read from a trial, and refuses nothing. */
 function unreadOf(proxies: readonly MovingProxy[], id: string): readonly MovingProxy[] {
-  return proxies.filter(({ details }) => details !== undefined && details.read?.id !== id);
+  return proxies.filter(({ details }) => details?.read?.id !== id);
 }
 
 function weakerUsersOf(proxies: readonly MovingProxy[], id: string): readonly (string | null)[] {
