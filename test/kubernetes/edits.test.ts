@@ -11,7 +11,10 @@ const CHANGES: readonly (readonly [command: string, row: string])[] = [
   ],
   ['scale deployment/web --replicas 3', 'deployment shop/web kubectl spec.replicas: 1 -> 3'],
   ['scale deployment/web --replicas 2', 'deployment shop/web kubectl spec.replicas: 3 -> 2'],
-  [`patch cm/flags --patch '{"data":{"sale":"yes"}}'`, 'configmap shop/flags kubectl-patch data.sale: no -> yes'],
+  [
+    `patch cm/flags --patch '{"data":{"sale":"yes"}}'`,
+    'configmap shop/flags kubectl-patch data.sale: no -> yes',
+  ],
   ['label cm/flags team=a', 'configmap shop/flags kubectl-label metadata.labels.team: (none) -> a'],
   [
     `patch secret/db --patch '{"stringData":{"password":"hunter3"}}'`,
@@ -41,7 +44,9 @@ test('the log, the summary and diff name the fields of an edit, and nothing that
   expect(rows.map((row) => row.split(/ +/).slice(2).join(' '))).toEqual(CHANGES.map(([, row]) => row));
 
   const diff = await backup(`diff ${from} head`);
-  expect(diff).toMatch(/deployments\/shop\/web\n +spec.replicas\n +spec.template.spec.containers\[0\].image\n/);
+  expect(diff).toMatch(
+    /deployments\/shop\/web\n +spec.replicas\n +spec.template.spec.containers\[0\].image\n/,
+  );
   expect(diff).not.toMatch(/\/events\/|status\.|managedFields/);
   expect(await backup(`diff ${from} head --all`)).toContain('/events/');
   expect(await backup(`diff ${from} head --values`)).toContain('data.sale: no -> yes');

@@ -46,7 +46,11 @@ test.for<{ what: string; before: object; after: object; lines: string[] }>([
     what: 'only what Kubernetes keeps',
     before: { status: { ready: 1 } },
     after: {
-      metadata: { generation: 2, managedFields: [{}], annotations: { 'deployment.kubernetes.io/revision': '2' } },
+      metadata: {
+        generation: 2,
+        managedFields: [{}],
+        annotations: { 'deployment.kubernetes.io/revision': '2' },
+      },
     },
     lines: [],
   },
