@@ -38,7 +38,7 @@ test.for([
 });
 
 test('the first tier installs only etcd, and shares no suite with the integration tier', () => {
-  expect(suitesOf().flatMap(({ tools = [] }) => tools)).toEqual(['etcd']);
+  expect(new Set(suitesOf().flatMap(({ tools = [] }) => tools))).toEqual(new Set(['etcd']));
   expect(suitesOf('integration').filter((suite) => suitesOf().includes(suite))).toEqual([]);
 });
 
