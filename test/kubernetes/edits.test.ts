@@ -47,7 +47,7 @@ test('the log, the summary and diff name the fields of an edit, and nothing that
   expect(diff).toMatch(
     /deployments\/shop\/web\n +spec.replicas\n +spec.template.spec.containers\[0\].image\n/,
   );
-  expect(diff).not.toMatch(/\/events\/|status\.|managedFields/);
+  expect(diff).not.toMatch(/\/events\/|^ +status|managedFields/m);
   expect(await backup(`diff ${from} head --all`)).toContain('/events/');
   expect(await backup(`diff ${from} head --values`)).toContain('data.sale: no -> yes');
 
