@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { parseDocument } from 'yaml';
-import { z } from 'zod';
+import * as z from 'zod';
 import { OperatorError } from '../../base/errors.ts';
 import { type Decryption, type EncryptionKey, PROVIDERS } from '../../undo/kubernetes/decryption.ts';
 import { readTextFile } from '../machine/text-file.ts';
