@@ -50,7 +50,7 @@ export function historyOf(builds: readonly Build[], sizeMib: number, onlyRate: n
 }
 
 /** Returns the revision of the full backup, which the hour follows. */
-export async function archiveHour(directory: string, sizeMib: number, perSecond: number): Promise<number> {
+async function archiveHour(directory: string, sizeMib: number, perSecond: number): Promise<number> {
   const full = join(directory, 'full.db');
   const keys = sizeMib * KEYS_PER_MIB;
   await writeFull(full, keys);
@@ -73,6 +73,7 @@ function commandsFor(first: number, undoArgs: readonly string[]): readonly Comma
     { name: 'log', args: ['log'], aim: 1 },
     { name: 'log of one object', args: ['log', '--object', LEASE], aim: 0.2 },
     { name: 'log --summary', args: ['log', '--summary'], aim: 0.25 },
+    { name: 'log --edits', args: ['log', '--edits'], aim: 1, isNew: true },
     { name: 'get of a renewed object', args: ['get', '--object', LEASE, '--values'], aim: 0.2 },
     { name: 'get -o yaml of it', args: ['get', '--object', LEASE, '-o', 'yaml'], aim: 1, isNew: true },
     { name: 'get of an unchanged key', args: ['get', `${OLD_PREFIX}00`, '--values'], aim: 0.2 },
