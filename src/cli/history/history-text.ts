@@ -3,7 +3,7 @@ import type { RestorePlan } from '../../backup/restore/restore-plan.ts';
 import { timeText, writeTimeText } from '../../backup/restore/restore-target.ts';
 import { printable } from '../../base/printable-text.ts';
 import { quote } from '../../base/shell-quote.ts';
-import { placeFlagsOf } from '../../protocol/stores/place-options.ts';
+import { PLACE_OPTIONS, placeFlagsOf } from '../../protocol/stores/place-options.ts';
 import { shownLocation } from '../../runtime/archive/snapshot-location.ts';
 import type { HistoryItem } from '../../undo/history/changes.ts';
 import type { ScopeArguments } from '../../undo/history/history.ts';
@@ -23,16 +23,43 @@ export function pointText(
   return `revision ${revision} of epoch ${ancestry.epoch.document.epoch}${time}`;
 }
 
-export type Options = Readonly<Record<string, string | Buffer | number | bigint | true | undefined>>;
+type Word = string | Buffer | number | bigint;
+/** `true` is a switch, a list repeats the option, and `undefined` leaves it out. */
+export type Options = Readonly<Record<string, Word | readonly Word[] | true | undefined>>;
+
+/** A shell takes it for a comment. */
+const NO_COMMAND = '# No command can select this alone, because its name has a zero byte. Use a --prefix.';
+
+/** A shell cuts an argument at a zero byte, and the rest may be the name of something else. */
+export function canBeTyped(scope: ScopeArguments): boolean {
+  const words = scope.kind === 'object' ? scope.names.map(objectArgument) : [scope.text];
+  return !words.some((word) => word.includes('\0'));
+}
+
+/** Puts `--config` in the place of the options that the directory has supplied. */
+function leaveToDirectory(options: Options): Options {
+  const { location, sourceOf } = knownCircumstances();
+  const supplied = Object.keys(options).filter((name) => sourceOf?.(nameInCode(name)) === 'config');
+  if (supplied.length === 0 || location?.config === undefined) return options;
+
+  const rest = Object.entries(options).filter(([name]) => !supplied.includes(name));
+  return { ...Object.fromEntries(rest), config: location.config };
+}
+
+function nameInCode(option: string): string {
+  const place = PLACE_OPTIONS.find(({ name }) => name === option);
+  return place?.key ?? option.replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase());
+}
 
 /** Returns a `backup undo` command line that reaches the same backup and cluster as this command. */
 export function undoCommand(flags: HistoryFlags, scope: ScopeArguments, options: Options): string {
+  if (!canBeTyped(scope)) return NO_COMMAND;
+
   const connection =
     options['endpoints'] === undefined ? missingOptions('backup undo', knownCircumstances()) : '';
   const program = dcosMode()?.programFor('backup undo') ?? 'etcd-mesos';
   const all = {
-    ...options,
-    ...sourceOptions(flags),
+    ...leaveToDirectory({ ...options, ...sourceOptions(flags) }),
     ...(connection.startsWith(' --config ') && { config: undefined }),
   };
   return `${program} backup undo ${argumentsText(scope, all, connection)}`;
@@ -51,30 +78,32 @@ function sourceOptions(flags: HistoryFlags): Options {
   return { archive, ...placeFlagsOf(flags) };
 }
 
+/** The selection comes first, so that a line that is cut off still shows what it selects. */
 export function argumentsText(scope: ScopeArguments, options: Options, more = ''): string {
-  if (scope.kind === 'object') {
-    const objects = scope.names.map((name) => optionsText({ object: objectArgument(name) }));
-    return `${objects.join(' ')} ${optionsText(options)}${more}`;
-  }
+  if (scope.kind === 'object')
+    return optionsText({ object: scope.names.map(objectArgument), ...options }) + more;
 
   const { kind, text } = scope;
   if (kind !== 'key') return optionsText({ [kind]: text, ...options }) + more;
-  return `${optionsText(options)}${more}${String(text).startsWith('-') ? ' --' : ''} ${wordOf(text)}`;
+
+  const rest = optionsText(options) + more;
+  return String(text).startsWith('-') ? `${rest} -- ${wordOf(text)}` : `${wordOf(text)} ${rest}`.trimEnd();
 }
 
-/** Formats options for a shell. `true` is a switch, and `undefined` leaves the option out. */
 function optionsText(options: Options): string {
   return Object.entries(options)
     .flatMap(([name, value]) => {
       if (value === undefined) return [];
       if (value === true) return `--${name}`;
-      return `--${name}${String(value).startsWith('-') ? '=' : ' '}${wordOf(value)}`;
+      return [value]
+        .flat()
+        .map((word) => `--${name}${String(word).startsWith('-') ? '=' : ' '}${wordOf(word)}`);
     })
     .join(' ');
 }
 
 /** Quotes any bytes for a shell, in a form that is safe to print. */
-function wordOf(value: string | Buffer | number | bigint): string {
+function wordOf(value: Word): string {
   const text = String(value);
   const bytes = value instanceof Buffer ? value : Buffer.from(text);
   if (isUtf8(bytes) && printable(text) === text) return quote(text);

@@ -8,7 +8,7 @@ import { type Accident, periodOf } from '../../undo/summary/accidents.ts';
 import type { Deletion } from '../../undo/summary/deletions.ts';
 import type { Edit } from '../../undo/summary/edits.ts';
 import type { LogFlags } from './history-flags.ts';
-import { type Options, undoCommand } from './history-text.ts';
+import { canBeTyped, type Options, undoCommand } from './history-text.ts';
 
 const WORKLOADS = ['deployments', STATEFUL_SETS, 'daemonsets'];
 
@@ -42,7 +42,8 @@ export class SummaryCommands {
     if (group.kind === 'namespace')
       return this.#command(scopeOfNamespace(group), group.etcdPrefix, deletionOptions(deletion));
 
-    const scope = origin === null ? scopeOfGroup(group) : ({ kind: 'key', text: origin } as const);
+    const key = origin === null ? null : ({ kind: 'key', text: origin } as const);
+    const scope = key !== null && canBeTyped(key) ? key : scopeOfGroup(group);
     return scope && this.#command(scope, null, deletionOptions(deletion));
   }
 
@@ -52,7 +53,9 @@ export class SummaryCommands {
     return this.#command(scopeOfEdit(object), object.etcdPrefix, { to: revision - 1n, overwrite: true });
   }
 
-  #command(scope: ScopeArguments, etcdPrefix: string | null, options: Options): string {
+  #command(scope: ScopeArguments, etcdPrefix: string | null, options: Options): string | null {
+    if (!canBeTyped(scope)) return null;
+
     const needsPrefix =
       this.#etcdPrefixes.length > 1 && (scope.kind === 'namespace' || scope.kind === 'object');
     const shownPrefix = (needsPrefix ? etcdPrefix : null) ?? this.#flags.etcdPrefix;
@@ -82,8 +85,7 @@ function scopeOfGroup(group: Group): ScopeArguments | null {
   if (group.kind === 'namespace') return scopeOfNamespace(group);
 
   const prefix = prefixOf(group);
-  // No argument can contain a zero byte.
-  return prefix.length === 0 || prefix.includes(0) ? null : { kind: 'prefix', text: prefix };
+  return prefix.length === 0 ? null : { kind: 'prefix', text: prefix };
 }
 
 /**

@@ -15,9 +15,11 @@ export function groupJson(group: Group): object {
 
 /** The deletions of a burst have rows of their own too. */
 export function* conclusionsJson(
-  { listed, accidents, edits }: Conclusions,
+  { listed, accidents, isPartial, edits }: Conclusions,
   commands: SummaryCommands,
 ): Generator<object> {
+  const partial = isPartial || undefined;
+
   for (const deletion of listed) {
     const { fromMs, earliestMs, toMs, group } = deletion;
     yield {
@@ -27,6 +29,7 @@ export function* conclusionsJson(
       toMs,
       ...groupJson(group),
       ...extentJson(deletion),
+      partial,
       command: commands.forDeletion(deletion),
     };
   }
@@ -40,6 +43,7 @@ export function* conclusionsJson(
       toMs,
       objects,
       ...extentJson(burst),
+      partial,
       command: commands.forAccident(burst),
     };
   }

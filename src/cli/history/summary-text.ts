@@ -17,6 +17,7 @@ import { PROTECT_FIRST, retainCommands } from './volume-patches.ts';
 
 const UNDER_WAY = 'Deletions that are UNDER WAY at the end of this period, and can be stopped:';
 const NO_DELETION = 'The archive shows no deletion of these keys in this period.';
+const PARTIAL = 'Not all of them could be remembered, so the counts and commands above may be PARTIAL.';
 const BAD_WRITE = 'To revert a bad write, find it with backup log, and undo it with --overwrite.';
 const OUTCOMES: Readonly<Record<NonNullable<Accident['outcome']>, string>> = {
   undone: 'undone already',
@@ -25,11 +26,12 @@ const OUTCOMES: Readonly<Record<NonNullable<Accident['outcome']>, string>> = {
 };
 const REVERSALS = { undone: OUTCOMES.undone, undo: 'back to an earlier value' };
 const NAMES_IN_HEADING = 2;
+const PLACES_IN_HEADING = 10;
 const NAMES_PER_KIND = 30;
 const FIELDS_MAX = 5;
 
 export function conclusionLines(
-  { accidents, unlisted, edits }: Conclusions,
+  { accidents, unlisted, isPartial, edits }: Conclusions,
   commands: SummaryCommands,
   etcdPrefixes: readonly string[],
 ): string[] {
@@ -48,6 +50,7 @@ export function conclusionLines(
   }
   if (unlisted > 0)
     lines.push('', `To see ${countOf(unlisted, 'more deletion')}, select fewer keys or a shorter time.`);
+  if (isPartial) lines.push(PARTIAL);
   if (accidents.length === 0) lines.push('', NO_DELETION);
   if (!hasSuspect) lines.push('', BAD_WRITE);
 
@@ -139,7 +142,9 @@ function describe(
   const isShort = objects.length <= NAMES_IN_HEADING;
   let parts = isShort ? objects.map((object) => printable(objectText(object))) : countKinds(objects);
   if (parts.length > NAMES_IN_HEADING) parts = [countOf(objects.length, 'object')];
-  const heading = [...parts, ...new Set(places)].join(', ');
+  const distinct = [...new Set(places)];
+  const where = distinct.length > PLACES_IN_HEADING ? [`in ${distinct.length} places`] : distinct;
+  const heading = [...parts, ...where].join(', ');
   return { heading, names: isShort ? [] : namesByKind(objects, NAMES_PER_KIND) };
 }
 

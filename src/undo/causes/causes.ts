@@ -1,6 +1,5 @@
 import { shortestMs } from '../../backup/format/write-time.ts';
 import { type KeyChange, type Moment, momentAt, type RevisionChanges } from '../history/changes.ts';
-import { RecentMap } from '../history/recent-map.ts';
 import { retentionOwners } from '../kubernetes/controlled-pods.ts';
 import { isMarked, type KubeObject, objectOf } from '../kubernetes/objects.ts';
 import { isContainer, VOLUMES } from '../kubernetes/types.ts';
@@ -55,7 +54,7 @@ const REMEMBERED_MAX = 10_000;
 
 /**
  * Reads a log in order, and finds out when each deletion began: with the key's own mark, or with the start of the
- * deletion that caused it, whichever is earlier (rule H10). Memory is bounded.
+ * deletion that caused it, whichever is earlier (rule H10). Memory grows with the keys that exist, and not with the log.
  */
 export class CauseFinder {
   readonly owners = new Owners();
@@ -63,7 +62,7 @@ export class CauseFinder {
   readonly #lifetimes = new Lifetimes();
   readonly #hiddenMarks = new HiddenMarks();
   /** The log shows a key's lease only in its last write, and not in its deletion. */
-  readonly #leased = new RecentMap<true>();
+  readonly #leased = new Set<string>();
   readonly #etcdPrefixes: readonly string[];
 
   constructor(etcdPrefixes: readonly string[]) {
@@ -102,8 +101,8 @@ export class CauseFinder {
     if (expires(keys)) return null;
 
     if (change === 'created') this.#lifetimes.noteCreated(key.toString('latin1'), now);
-    if (lease !== 0n) this.#leased.set(key.toString('latin1'), true);
-    else if (!this.#leased.isEmpty) this.#leased.delete(key.toString('latin1'));
+    if (lease !== 0n) this.#leased.add(key.toString('latin1'));
+    else if (this.#leased.size > 0) this.#leased.delete(key.toString('latin1'));
 
     if (keys.object === null || keys.object.resource === 'leases') return null;
     const object = objectOf(keys.object, value);

@@ -1,6 +1,5 @@
 import { longestMs } from '../../backup/format/write-time.ts';
 import { type Moment, momentAt } from '../history/changes.ts';
-import { RecentMap } from '../history/recent-map.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
 import { CLAIMS, DEFINITIONS, helmReleaseOf, isConfiguration, VOLUMES } from '../kubernetes/types.ts';
 import type { Birth } from './lifetimes.ts';
@@ -34,7 +33,7 @@ interface Write extends Moment {
 
 export class HiddenMarks {
   /** All versions of a Helm release share an entry, because Helm marks only the one that it wrote last. */
-  readonly #writes = new RecentMap<Write>();
+  readonly #writes = new Map<string, Write>();
 
   noteChanged(object: ObjectKey, birth: Birth | null, version: bigint, now: Moment): void {
     const isFirst = version === 2n && birth?.isRepeated === false;

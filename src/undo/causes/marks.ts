@@ -52,8 +52,9 @@ const ADMITTED_MS = 2_000;
 
 /** The objects whose deletion can cause that of others. */
 export class Marks {
-  /** By full name, and then by resource. */
-  readonly #marks = new RecentMap<Map<string, Mark>>();
+  /** By full name, and then by resource. A mark must outlast any number of deletions that it causes. */
+  readonly #living = new Map<string, Map<string, Mark>>();
+  readonly #deleted = new RecentMap<Map<string, Mark>>();
 
   add(object: KubeObject, start: Start, now: Moment): Mark {
     const evidence = object.isReadable ? 'read' : 'suspected';
@@ -131,6 +132,7 @@ export class Marks {
 
     if (cause.evidence === 'suspected') cause.evidence = 'likely';
     if (cause.state === 'stopped') cause.since = now;
+    if (cause.state === 'deleted') this.#deleted.renew(fullNameOf(cause.object));
 
     const { group } = cause.start.keys;
     const isOutside = group.kind === 'prefix' || (group.name !== object.namespace && hasOwner(object));
@@ -140,15 +142,15 @@ export class Marks {
 
   /** The objects whose deletion is under way, or for a Namespace that cannot be read, may be. */
   standing(now: WriteTime): Mark[] {
-    return this.#marks
-      .values()
+    return [...this.#living.values()]
       .flatMap((byResource) => [...byResource.values()])
       .filter((mark) => mark.state === 'marked' && isRecent(mark, shortestMs(mark.since, now)))
       .filter(({ object, evidence }) => evidence !== 'suspected' || object.isNamespace);
   }
 
   clear(): void {
-    this.#marks.clear();
+    this.#living.clear();
+    this.#deleted.clear();
   }
 
   /** The marks of what the object refers to. A claim outlives its volume. */
@@ -158,27 +160,36 @@ export class Marks {
       if (reference.role === 'volume') continue;
 
       for (const name of fullNamesOf(object, reference)) {
-        for (const mark of this.#marks.get(name)?.values() ?? [])
-          if (isTarget({ resource: mark.object.resource, uid: null }, reference)) marks.push(mark);
+        for (const byResource of [this.#living.get(name), this.#deleted.get(name)]) {
+          for (const mark of byResource?.values() ?? [])
+            if (isTarget({ resource: mark.object.resource, uid: null }, reference)) marks.push(mark);
+        }
       }
     }
     return marks;
   }
 
   #ownMark(object: ObjectKey): Mark | undefined {
-    const mark = this.#marks.get(fullNameOf(object))?.get(object.resource);
+    const mark = this.#living.get(fullNameOf(object))?.get(object.resource);
     return mark?.state === 'marked' ? mark : undefined;
   }
 
   #put(mark: Mark): Mark {
+    this.#forget(mark.object);
+
     const name = fullNameOf(mark.object);
-    const byResource = this.#marks.get(name) ?? new Map<string, Mark>();
-    this.#marks.set(name, byResource.set(mark.object.resource, mark));
+    const marks = mark.state === 'deleted' ? this.#deleted : this.#living;
+    const byResource = marks.get(name) ?? new Map<string, Mark>();
+    marks.set(name, byResource.set(mark.object.resource, mark));
     return mark;
   }
 
   #forget(object: ObjectKey): void {
-    this.#marks.get(fullNameOf(object))?.delete(object.resource);
+    const name = fullNameOf(object);
+    this.#deleted.get(name)?.delete(object.resource);
+
+    const living = this.#living.get(name);
+    if (living?.delete(object.resource) && living.size === 0) this.#living.delete(name);
   }
 }
 

@@ -25,7 +25,7 @@ const NO_VALUE = Buffer.of();
 
 /** Remembers what objects depend on, because a deletion in the log has no value that would show it. */
 export class Owners {
-  readonly #references = new RecentMap<readonly Reference[]>();
+  readonly #references = new Map<string, readonly Reference[]>();
   /** When a definition of each API group was last deleted. The group's APIService goes with its last definition. */
   readonly #undefinedAtMs = new RecentMap<number>();
   readonly #controllers = new NameStems(new RecentMap());

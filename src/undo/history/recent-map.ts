@@ -1,6 +1,6 @@
 const GENERATION_SIZE = 50_000;
 
-/** A map that forgets its oldest entries, so that a log of any length can be read in bounded memory. */
+/** A map that forgets its oldest entries. It is for what is gone, of which a log can have any amount. */
 export class RecentMap<V> {
   #newer = new Map<string, V>();
   #older = new Map<string, V>();
@@ -20,6 +20,12 @@ export class RecentMap<V> {
 
     this.#older = this.#newer;
     this.#newer = new Map();
+  }
+
+  /** Makes an entry one of the newest again. */
+  renew(key: string): void {
+    const value = this.#older.get(key);
+    if (value !== undefined) this.set(key, value);
   }
 
   /** Returns whether the key was there. */

@@ -29,32 +29,51 @@ export function findVolumesAtStake(
   const names = new Set<string>();
   const searched = new Set<string | null>();
 
-  for (const object of marked) {
-    const storage = known.filter(({ etcdPrefix }) => etcdPrefix === object.etcdPrefix);
-    const claims = storage.filter((each) => each.resource === CLAIMS && mayGoWith(each, object));
+  for (const [etcdPrefix, objects] of Map.groupBy(marked, (object) => object.etcdPrefix)) {
+    const storage = known.filter((object) => object.etcdPrefix === etcdPrefix);
+    const reach = reachOf(objects);
+    const claims = storage.filter((each) => each.resource === CLAIMS && mayGo(each, reach));
     const volumes = storage.filter(({ resource }) => resource === VOLUMES);
 
     const bound = new Set(claims.flatMap(volumeNames));
     const readable = new Set(volumes.flatMap(({ isReadable, name }) => (isReadable ? name : [])));
     for (const name of bound) if (!readable.has(name)) names.add(name);
     for (const volume of volumes) {
-      const isReached = bound.has(volume.name) || volume.key === object.key || isClaimedIn(volume, object);
+      const isReached = bound.has(volume.name) || reach.keys.has(volume.key) || isClaimedIn(volume, reach);
       if (isReached && isErasable(volume)) names.add(volume.name);
     }
 
     for (const claim of claims) if (!claim.isReadable) searched.add(claim.namespace);
-    if (!isClaimOrVolume(object) && !isKnown(object.namespace)) searched.add(object.namespace);
+    for (const namespace of reach.ownersIn) if (!isKnown(namespace)) searched.add(namespace);
   }
 
   return { names: [...names].sort(), searches: [...searched].map((namespace) => ({ namespace })) };
 }
 
-/** The owners between a claim and the marked object are not known, so any owner counts. */
-function mayGoWith(claim: KubeObject, marked: KubeObject): boolean {
-  if (isClaimOrVolume(marked)) return claim.key === marked.key;
-  if (marked.namespace !== null && marked.namespace !== claim.namespace) return false;
+/** What the deletion of some objects can reach. */
+interface Reach {
+  readonly keys: ReadonlySet<string>;
+  /** The namespaces that are themselves being deleted. */
+  readonly namespaces: ReadonlySet<string | null>;
+  /** The namespaces in which a possible owner of claims is being deleted. `null` stands for all. */
+  readonly ownersIn: ReadonlySet<string | null>;
+}
 
-  return marked.isNamespace || !claim.isReadable || claim.references.some(({ role }) => role === 'owner');
+function reachOf(marked: readonly KubeObject[]): Reach {
+  const owners = marked.filter((object) => !isClaimOrVolume(object));
+  return {
+    keys: new Set(marked.filter(isClaimOrVolume).map(({ key }) => key)),
+    namespaces: new Set(owners.filter(({ isNamespace }) => isNamespace).map(({ name }) => name)),
+    ownersIn: new Set(owners.map(({ namespace }) => namespace)),
+  };
+}
+
+/** The owners between a claim and a marked object are not known, so any owner counts. */
+function mayGo(claim: KubeObject, { keys, namespaces, ownersIn }: Reach): boolean {
+  if (keys.has(claim.key) || namespaces.has(claim.namespace)) return true;
+
+  const mayBeOwned = !claim.isReadable || claim.references.some(({ role }) => role === 'owner');
+  return mayBeOwned && (ownersIn.has(null) || ownersIn.has(claim.namespace));
 }
 
 function volumeNames({ references }: KubeObject): string[] {
@@ -66,8 +85,6 @@ function isErasable({ isReadable, references }: KubeObject): boolean {
   return !isReadable || references.some(({ role }) => role === 'claim');
 }
 
-function isClaimedIn({ references }: KubeObject, marked: KubeObject): boolean {
-  return (
-    marked.isNamespace && references.some((each) => each.role === 'claim' && each.namespace === marked.name)
-  );
+function isClaimedIn({ references }: KubeObject, { namespaces }: Reach): boolean {
+  return references.some(({ role, namespace }) => role === 'claim' && namespaces.has(namespace));
 }

@@ -129,11 +129,14 @@ export class TracedKeys {
   /** By namespace, the latest change of an encrypted Helm release. */
   readonly #helmWrites = new Map<string, Moment & { readonly key: string }>();
   #standing = new Set<Mark>();
+  /** The end of the period, or the last revision in which one of its deletions has reached an older key. */
+  #effectsEnd: bigint;
 
   constructor(selection: Pick<Selection, 'has'>, period: LogRun, etcdPrefixes: readonly string[]) {
     this.#causes = new CauseFinder(etcdPrefixes);
     this.#selection = selection;
     this.#period = period;
+    this.#effectsEnd = period.last;
   }
 
   /** Takes an object as it was at the start of the period. The log shows only the owners of those that are written. */
@@ -141,17 +144,20 @@ export class TracedKeys {
     this.#causes.owners.note(object);
   }
 
-  /** Also reads some revisions before the period, for their marks and ages, and after it, for what it has caused. */
+  /** Also reads some revisions before the period, for their marks and ages, and after it, as long as it has effects. */
   async read(ancestry: Ancestry, reading: Reading): Promise<void> {
     const { after, last } = this.#period;
-    const around = {
-      after: laterOf(after - RECENT_REVISIONS, 1n),
-      last: earlierOf(last + RECENT_REVISIONS, ancestry.head),
-    };
+    const before = { after: laterOf(after - RECENT_REVISIONS, 1n), last: after };
 
     let nowMs = 0;
-    for (const span of [{ ...around, last: after }, this.#period, { ...around, after: last }]) {
+    for (const span of [before, this.#period])
       nowMs = (await this.#readSpan(span, ancestry, reading)) ?? nowMs;
+
+    // The dependents of one owner can take any number of revisions.
+    for (let done = last; done < ancestry.head && done < this.#effectsEnd + RECENT_REVISIONS; ) {
+      const span = { after: done, last: earlierOf(done + RECENT_REVISIONS, ancestry.head) };
+      nowMs = (await this.#readSpan(span, ancestry, reading)) ?? nowMs;
+      done = span.last;
     }
     this.#standing = new Set(this.#causes.marks.standing({ atMs: nowMs }));
   }
@@ -295,7 +301,10 @@ export class TracedKeys {
 
   #end(trace: Trace, end: NonNullable<Trace['end']>): void {
     trace.end = end;
-    if (!trace.isNew) this.#lastEffects.set(end.start, end.revision);
+    if (trace.isNew) return;
+
+    this.#lastEffects.set(end.start, end.revision);
+    if (end.start.revision <= this.#period.last) this.#effectsEnd = laterOf(this.#effectsEnd, end.revision);
   }
 
   #traceOf(key: Buffer): Trace | undefined {

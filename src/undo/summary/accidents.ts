@@ -1,9 +1,10 @@
 import { earlierOf, laterOf } from '../../backup/backend/revision-key.ts';
 import { commonGroup, type Group, prefixOf } from '../causes/key-groups.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
-import { nameObject, type ObjectName } from '../kubernetes/names.ts';
-import { isContainer, NODES } from '../kubernetes/types.ts';
-import { BURST_MS, type Deletion, LONG_RUN_MS, type Root, urgencyOf } from './deletions.ts';
+import { nameObject, type ObjectName, objectArgument } from '../kubernetes/names.ts';
+import { isContainer } from '../kubernetes/types.ts';
+import { type Deletion, type Root, urgencyOf } from './deletions.ts';
+import { BURST_MS, isOfNodes, LONG_RUN_MS } from './runs.ts';
 
 /** One deletion, or a burst of them, with what selects it. */
 export interface Accident
@@ -28,8 +29,8 @@ export interface Accident
   readonly outcome: 'undone' | 'recreated' | 'unknown' | null;
 }
 
-/** A CSINode goes with its Node, although the log rarely shows that. */
-const OF_NODES = [NODES, 'csinodes'];
+/** Nobody could check a command with more names. */
+const NAMES_MAX = 100;
 
 /**
  * Joins the bursts, and puts what most likely needs an undo first.
@@ -96,13 +97,6 @@ function startTimes({ fromMs, earliestMs, lastStart, roots }: Deletion): number[
   return starts.filter((start) => start.earliestMs === undefined).map(({ atMs }) => atMs);
 }
 
-function isOfNodes({ group, etcdPrefix }: Deletion): boolean {
-  return (
-    group.kind === 'prefix' &&
-    OF_NODES.some((each) => String(group.prefix).startsWith(`${etcdPrefix}/${each}/`))
-  );
-}
-
 /** Returns `null` if nothing selects just these deletions. */
 function findSelector(burst: readonly Deletion[], unusual: readonly Deletion[]): Accident['selector'] | null {
   const group = burst.map((deletion) => deletion.group).reduce(commonGroup);
@@ -116,8 +110,14 @@ function findSelector(burst: readonly Deletion[], unusual: readonly Deletion[]):
   if (isOneGroup && isAlone(group)) return group;
 
   const names = burst.map((deletion) => nameRoots(deletion) ?? nameNamespace(deletion.group, isAlone));
-  if (names.every((each) => each !== null)) return { kind: 'object', names: names.flat() };
+  if (names.every((each) => each !== null) && canBeTyped(names.flat()))
+    return { kind: 'object', names: names.flat() };
   return isAlone(group) ? group : null;
+}
+
+/** No argument can contain a zero byte. */
+function canBeTyped(names: readonly ObjectName[]): boolean {
+  return names.length <= NAMES_MAX && !names.some((name) => objectArgument(name).includes('\0'));
 }
 
 /** Returns `null` unless all that began the deletion can be named. */

@@ -49,13 +49,15 @@ export interface Conclusions {
   /** The same with the bursts joined, and the number of those that are not listed. */
   readonly accidents: readonly ListedAccident[];
   readonly unlisted: number;
+  /** Whether unusual deletions had to be forgotten, which may have been parts of the listed ones. */
+  readonly isPartial: boolean;
   readonly edits: readonly Edit[];
 }
 
 /** More groups than this in one interval are counted together. */
 const GROUPS_MAX = 10_000;
 
-/** Groups changes by time and by prefix, in bounded memory. */
+/** Groups changes by time and by prefix. Memory grows with the keys that exist, and not with the log. */
 export class Summary {
   readonly #intervalMs: number;
   readonly #causes: CauseFinder;
@@ -63,7 +65,7 @@ export class Summary {
   readonly #edits = new EditList();
   readonly #tallies = new Map<string, Tally>();
   /** The claims and volumes that the log has shown. */
-  readonly #storage = new RecentMap<KubeObject>();
+  readonly #storage = new Map<string, KubeObject>();
   /** The log has shown every claim of these namespaces, because it has shown their creation. */
   readonly #newNamespaces = new RecentMap<true>();
   readonly #cordonedNodes = new RecentMap<true>();
@@ -142,10 +144,10 @@ export class Summary {
    */
   finish(hasSeenClaims = true): Conclusions {
     const underWay = this.#causes.marks.standing({ atMs: this.#lastMs }).filter(canBeStopped);
-    const { ranked, dropped } = this.#deletions.finish(underWay);
+    const { ranked, dropped, isPartial } = this.#deletions.finish(underWay);
     const all = findAccidents(ranked);
 
-    const storage = this.#storage.values();
+    const storage = [...this.#storage.values()];
     const isKnown = (name: string | null): boolean =>
       hasSeenClaims && name !== null && this.#newNamespaces.get(name) === true;
     const withVolumes = <T extends Pick<Deletion, 'underWay'>>(
@@ -165,6 +167,7 @@ export class Summary {
       listed: listed.map(withVolumes),
       accidents: accidents.map((each) => ({ ...withVolumes(each), wasDrained: this.#wasDrained(each) })),
       unlisted: dropped + all.length - accidents.length,
+      isPartial,
       edits: this.#edits.finish(),
     };
   }
@@ -229,7 +232,7 @@ export class Summary {
 }
 
 /** A kubelet stops a marked pod whatever becomes of the mark. Helm keeps a finished release on request. */
-function canBeStopped({ object }: Mark): boolean {
+export function canBeStopped({ object }: Mark): boolean {
   return object.resource !== 'pods' && !isEphemeralClaim(object) && object.helmStatus !== 'uninstalled';
 }
 
