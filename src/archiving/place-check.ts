@@ -12,7 +12,7 @@ import {
 import { findUnpassedLosses, problemsIn } from '../backup/catalogue/check.ts';
 import { isCurrent } from '../backup/catalogue/listing.ts';
 import { type FoundLoss, findLosses, settleLosses, withFound } from '../backup/catalogue/losses.ts';
-import { PresentLog, type PresentLogCheck } from '../backup/catalogue/present-log.ts';
+import { PresentLog } from '../backup/catalogue/present-log.ts';
 import {
   readCatalogue,
   replaceCatalogue,
@@ -20,7 +20,6 @@ import {
 } from '../backup/catalogue/stored-catalogue.ts';
 import { CATALOGUE_PREFIX, fullKey } from '../backup/format/object-keys.ts';
 import { type Archive, loadEpoch } from '../backup/log/archive.ts';
-import { findLogEnd } from '../backup/log/log-end.ts';
 import { segmentFrom } from '../backup/log/log-listing.ts';
 import { forReading, isUnread, whyUnread } from '../backup/store/unreadable-parts.ts';
 import { paced } from '../backup/upkeep/pace.ts';
@@ -67,7 +66,7 @@ export class PlaceCheck {
   #isSaved = true;
   /** The number of the file that this has last written. Another writer's change gets a version too. */
   #written: number | null = null;
-  #present: { readonly log: PresentLog; lastSegment: number } | null = null;
+  #present: PresentLog | null = null;
   /** A log that is too long to be listed whole is listed after each full backup in turn. */
   #turn = 0;
   #suspected: readonly string[] = [];
@@ -125,15 +124,15 @@ export class PlaceCheck {
   async hasPresent(stored: Archive, reported: Reported, signal: AbortSignal): Promise<boolean> {
     const archive = forReading(stored);
     const [full, present] = [fullsOf(this.#catalogue, reported).at(-1), this.#present];
-    if (full === undefined || present?.log.epoch.document.epoch !== reported.epoch) return false;
+    if (full === undefined || present?.epoch.document.epoch !== reported.epoch) return false;
 
     const lost = await findLosses(archive, { fulls: [full], logs: [] }, { fulls: new Set() }, signal);
-    const { position } = await findLogEnd(archive, present.log.epoch, signal, present.lastSegment);
-    if (lost.length > 0 || laterOf(position.lastRevision, BigInt(full.revision)) < reported.revision)
-      return false;
-
-    const { isListed, truncated } = await this.#checkLog(archive, full, position.sequence, signal);
-    return isListed && truncated.length === 0 && archive.store.unread?.size === 0;
+    const isLogged = await present.leadsTo(
+      paced(archive, this.#shared.pace?.rest),
+      reported.revision,
+      signal,
+    );
+    return lost.length === 0 && isLogged && archive.store.unread?.size === 0;
   }
 
   async #open(archive: Archive, { epoch, revision }: Reported, signal: AbortSignal): Promise<Opened> {
@@ -186,7 +185,7 @@ export class PlaceCheck {
 
     const current = survey.epochs.find(({ document }) => document.epoch === reported.epoch);
     const newest = fullsOf(entered, reported).findLast(({ name }) => listed.fulls.has(name));
-    const { truncated } = await this.#checkLog(archive, newest, current?.log?.segments ?? 0, signal);
+    const truncated = await this.#findTruncated(archive, newest, current?.log?.segments ?? 0, signal);
     const reachesPresent =
       current === undefined ? null : truncated.length === 0 && reaches(current, reported);
 
@@ -208,26 +207,22 @@ export class PlaceCheck {
     return { catalogue: { ...entered, losses }, check: { survey, damage, reachesPresent } };
   }
 
-  async #checkLog(
+  async #findTruncated(
     archive: Archive,
     full: FullEntry | undefined,
     lastSegment: number,
     signal: AbortSignal,
-  ): Promise<PresentLogCheck> {
-    const nothing = { isListed: true, truncated: [] };
-    if (full === undefined) return nothing;
+  ): Promise<readonly FoundLoss[]> {
+    if (full === undefined) return [];
 
-    let log = this.#present?.log;
-    if (log?.epoch.document.epoch !== full.epoch || log.afterRevision !== BigInt(full.revision)) {
+    const revision = BigInt(full.revision);
+    if (this.#present?.epoch.document.epoch !== full.epoch || this.#present.afterRevision !== revision) {
       const epoch = await loadEpoch(archive, full.epoch, signal);
-      if (epoch === null) return nothing;
-      log = new PresentLog(epoch, BigInt(full.revision));
+      this.#present = epoch && new PresentLog(epoch, revision);
     }
-    this.#present = { log, lastSegment };
+    if (this.#present === null || lastSegment === 0) return [];
 
-    return lastSegment === 0
-      ? nothing
-      : await log.check(paced(archive, this.#shared.pace?.rest), lastSegment, signal);
+    return await this.#present.findTruncated(paced(archive, this.#shared.pace?.rest), lastSegment, signal);
   }
 
   /** Returns `false` if the catalogue has changed since it was opened. What was found is then in doubt. */

@@ -29,7 +29,10 @@ const FRESH_MS_MAX = 3_600_000;
 const PRESENT_MS = 9 * 60_000;
 /** A large archive takes many requests, so the pause is also this many times as long as the survey was. */
 const PAUSE_FACTOR = { asked: 10, unasked: 200 };
-/** Listings of a bucket cost money. While all is well, the pause is this share of the time that it has been watched. */
+/**
+ * Listings of a bucket cost money. While all is well, the pause is this share of the time that it has been watched. Once
+ * the checks of the present come sooner than that, it is the longest.
+ */
 const BILLED_PAUSE_SHARE = 1 / 4;
 /** The pause if the archive's backups or gaps have changed. */
 const PAUSE_MS = 5_000;
@@ -88,7 +91,8 @@ export class PlaceWatch {
     this.#wasAway ||= !this.#isInUse;
     if (!this.#isInUse || passes.calm.aborted || view.lastFull === null || !this.#mayRead(view)) return;
 
-    const pauseMs = this.#isBilled && this.#isSound ? (nowMs - this.#bornAtMs) * BILLED_PAUSE_SHARE : 0;
+    const shareMs = this.#isBilled && this.#isSound ? (nowMs - this.#bornAtMs) * BILLED_PAUSE_SHARE : 0;
+    const pauseMs = shareMs < PRESENT_MS ? shareMs : FRESH_MS_MAX;
     if (this.#isSurveyDue(view, PAUSE_FACTOR.unasked, pauseMs)) this.#start(view, 'whole');
     else if (nowMs - this.#checkedAt.monotonicMs >= PRESENT_MS) this.#start(view, 'present');
     await this.#waiting;

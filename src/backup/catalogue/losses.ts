@@ -82,7 +82,9 @@ async function lossesOfLog(
   signal: AbortSignal,
 ): Promise<readonly FoundLoss[]> {
   const epoch = await loadEpoch(archive, number, signal);
-  const first = epoch && (await segmentFrom(archive, epoch, 1, signal));
+  // A listing costs a dozen reads.
+  const isLoose = (await archive.store.head(segmentKey(number, firstSegment), signal)) !== null;
+  const first = isLoose ? firstSegment : epoch && (await segmentFrom(archive, epoch, 1, signal));
   const end =
     epoch === null || first === null
       ? 0n

@@ -206,7 +206,7 @@ describe('a catalogue', () => {
 
   test('takes in what release 0.9 has recorded, and drops what that release has pruned', async () => {
     const { archive, store, lose, keysWith } = await month();
-    await storeRule(archive, { keepFulls: 1, keepMs: DAY_MS }, never);
+    await storeRule(archive, { keepFulls: 1, keepMs: 40 * DAY_MS }, never);
     const { revision, atMs } = backups[9] ?? expect.unreachable();
     const record = { epoch: 1, tests: [], countedFromMs: 5, obstacle: 'no room' };
     const queue = [{ name: nameOn(12), problem: 'a byte has changed' }];
