@@ -6,7 +6,7 @@ import { readEvent } from '../src/backup/format/events.ts';
 import { openDirectoryArchiveStore } from '../src/runtime/archive/directory-archive-store.ts';
 import { never } from '../test/backup/sample-log.ts';
 import { KEYS_PER_MIB, replayed, writeFull } from './backend-data.ts';
-import { startBenchEtcd } from './bench-etcd.ts';
+import { type BenchEtcd, startBenchEtcd } from './bench-etcd.ts';
 import { type Build, inTurn } from './builds.ts';
 import { Figures } from './figures.ts';
 import type { Benchmark } from './harness.ts';
@@ -37,11 +37,14 @@ export function historyOf(builds: readonly Build[], sizeMib: number, onlyRate: n
 
     for (const rate of onlyRate === null ? RATES : [onlyRate]) {
       const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-bench-'));
+      const etcd = await startBenchEtcd(directory, null);
       try {
         note(`archiving ${sizeMib} MiB and ${rate * HOUR_SECONDS} writes`);
-        const first = await archiveHour(directory, sizeMib, rate);
-        await measure({ directory, first, writes: rate * HOUR_SECONDS, builds, repeats, figures });
+        const { clusterId } = await etcd.client.status(never);
+        const first = await archiveHour(directory, clusterId, sizeMib, rate);
+        await measure({ directory, etcd, first, writes: rate * HOUR_SECONDS, builds, repeats, figures });
       } finally {
+        await etcd.stop();
         await rm(directory, { recursive: true, force: true });
       }
     }
@@ -50,7 +53,12 @@ export function historyOf(builds: readonly Build[], sizeMib: number, onlyRate: n
 }
 
 /** Returns the revision of the full backup, which the hour follows. */
-async function archiveHour(directory: string, sizeMib: number, perSecond: number): Promise<number> {
+async function archiveHour(
+  directory: string,
+  clusterId: string,
+  sizeMib: number,
+  perSecond: number,
+): Promise<number> {
   const full = join(directory, 'full.db');
   const keys = sizeMib * KEYS_PER_MIB;
   await writeFull(full, keys);
@@ -62,6 +70,7 @@ async function archiveHour(directory: string, sizeMib: number, perSecond: number
     writes: (after) => replayed(recorded, { before: [], after, count }),
     count,
     perSecond,
+    clusterId,
   });
 
   await rm(full);
@@ -84,6 +93,7 @@ function commandsFor(first: number, undoArgs: readonly string[]): readonly Comma
 
 interface Measurement {
   readonly directory: string;
+  readonly etcd: BenchEtcd;
   readonly first: number;
   readonly writes: number;
   readonly builds: readonly Build[];
@@ -91,27 +101,23 @@ interface Measurement {
   readonly figures: Figures;
 }
 
-async function measure({ directory, first, writes, builds, repeats, figures }: Measurement): Promise<void> {
-  const etcd = await startBenchEtcd(directory, null);
-  try {
-    const { clusterId } = await etcd.client.status(never);
-    const middle = String(first + writes / 2);
-    const undoArgs = ['--to', middle, '--endpoints', etcd.url, '--into-other-cluster', clusterId];
+async function measure(measurement: Measurement): Promise<void> {
+  const { directory, etcd, first, writes, builds, repeats, figures } = measurement;
+  const commands = commandsFor(first, ['--to', String(first + writes / 2), '--endpoints', etcd.url]);
 
-    for (let repeat = 0; repeat < repeats; repeat += 1) {
-      for (const { name, args, aim, isNew } of commandsFor(first, undoArgs)) {
-        for (const build of inTurn(isNew ? builds.slice(0, 1) : builds, repeat)) {
-          await etcd.etcd3.delete().prefix(OLD_PREFIX);
-          const { seconds, cpuSeconds, peakMb } = await runCommand(directory, ['backup', ...args], build);
+  for (let repeat = 0; repeat < repeats; repeat += 1) {
+    for (const { name, args, aim, isNew } of commands) {
+      for (const build of inTurn(isNew ? builds.slice(0, 1) : builds, repeat)) {
+        const { seconds, cpuSeconds, peakMb } = await runCommand(directory, ['backup', ...args], build);
+        const { deleted } = await etcd.etcd3.delete().prefix(OLD_PREFIX);
+        if (args[0] === 'undo' && Number(deleted) !== 100)
+          throw new Error(`the undo put back ${deleted} keys`);
 
-          const row = `${name}, ${writes} writes`;
-          figures.add({ name: row, unit: 's', aim }, build.name, seconds);
-          figures.add({ name: `${row}, CPU`, unit: 'CPU s', aim }, build.name, cpuSeconds);
-          figures.add({ name: `${row}, peak`, unit: 'MB', aim: 1 }, build.name, peakMb);
-        }
+        const row = `${name}, ${writes} writes`;
+        figures.add({ name: row, unit: 's', aim }, build.name, seconds);
+        figures.add({ name: `${row}, CPU`, unit: 'CPU s', aim }, build.name, cpuSeconds);
+        figures.add({ name: `${row}, peak`, unit: 'MB', aim: 1 }, build.name, peakMb);
       }
     }
-  } finally {
-    await etcd.stop();
   }
 }

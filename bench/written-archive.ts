@@ -15,6 +15,7 @@ export interface ArchiveContent {
   readonly writes: (after: bigint) => Iterable<RevisionEvents>;
   readonly count: number;
   readonly perSecond: number;
+  readonly clusterId?: string;
 }
 
 /**
@@ -22,12 +23,12 @@ export interface ArchiveContent {
  * otherwise one segment per second.
  */
 export async function writeArchive(store: ArchiveStore, content: ArchiveContent): Promise<void> {
-  const { full, writes, count, perSecond } = content;
+  const { full, writes, count, perSecond, clusterId = 'abc' } = content;
   let atMs = clock.wallMs() - (1000 * count) / perSecond - 1000;
   const then = { ...clock, wallMs: () => Math.floor(atMs), monotonicMs: () => atMs };
   const quick = { ...store, growing: store.growing && withOneSync(store) };
   const archive = await createArchive(quick, { archiveId: 'a1', owner: 'etcd', atMs: 1 }, never);
-  const epoch = await beginEpoch(archive, { epoch: 1, clusterId: 'abc', parent: null, atMs: 2 }, never);
+  const epoch = await beginEpoch(archive, { epoch: 1, clusterId, parent: null, atMs: 2 }, never);
   const author = { archive, epoch, generation: 1, writer: 'bench', clock: then };
   const etcdVersion = benchBinary().version.text;
   const about = { memberId: 'f', etcdVersion, revisionAtLeast: '1', reason: 'benchmark', madeFrom: null };
