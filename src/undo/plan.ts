@@ -1,8 +1,9 @@
 import { countKey, type KeyCount } from './key-counts.ts';
-import type { Cause, Step } from './kubernetes/misfits.ts';
+import { type Cause, isFailure, type Step } from './kubernetes/misfits.ts';
 import type { StoredObject } from './kubernetes/stored-objects.ts';
 import { type Stage, stagesOf } from './kubernetes/write-order.ts';
 import type { Findings } from './read.ts';
+import type { ChangedFields } from './reading/changed-fields.ts';
 import type { RecreatedKey } from './reading/compare.ts';
 import { findRemarks, type Remark } from './remarks.ts';
 import type { Treatment } from './treatment.ts';
@@ -12,6 +13,7 @@ export interface UndoPlan {
   readonly treatments: ReadonlyMap<Treatment, KeyCount>;
   /** Those of them that are Kubernetes' objects, unless they are as they were. */
   readonly objects: ReadonlyMap<Treatment, readonly StoredObject[]>;
+  readonly fields: ChangedFields;
   readonly remarks: ReadonlyMap<Remark, KeyCount>;
   /** Every key that is `unsafe`. */
   readonly leftOut: ReadonlyMap<Step, Cause>;
@@ -40,8 +42,9 @@ export function planUndo(findings: Findings): UndoPlan {
   return {
     treatments,
     objects,
+    fields: comparison.fields,
     remarks: new Map([...comparison.withoutLease, ...findRemarks(kept, living)]),
-    leftOut: new Map([...misfits].filter(([, cause]) => cause.kind !== 'controlled')),
+    leftOut: new Map([...misfits].filter(([, cause]) => isFailure(cause))),
     recreated: comparison.recreated.filter(({ object }) => object === null || !controlled.has(object)),
     bringsBackNamespace: kept.some(({ wanted, found }) => wanted?.isNamespace === true && found === null),
     count: plainWrites.length + kept.length,
@@ -69,7 +72,8 @@ function sortObjects({ comparison, misfits, controlled }: Findings): Map<Treatme
 }
 
 function treatmentOfStep({ wanted, found }: Step, cause: Cause | undefined): Treatment {
-  if (cause !== undefined) return cause.kind === 'controlled' ? 'controlled' : 'unsafe';
+  if (cause?.kind === 'controlled' || cause?.kind === 'excepted') return cause.kind;
+  if (cause !== undefined) return 'unsafe';
   if (wanted === null) return 'prune';
   return found === null ? 'bringBack' : 'revert';
 }

@@ -3,7 +3,7 @@ import { awaitRevision } from './archive-guard.ts';
 import type { PastKeys } from './history/keys-at.ts';
 import { namedBy, type Selection, selectionOf } from './history/selection.ts';
 import type { ControlledPods } from './kubernetes/controlled-pods.ts';
-import type { Cause, Step } from './kubernetes/misfits.ts';
+import { type Cause, isFailure, type Step } from './kubernetes/misfits.ts';
 import type { ObjectName } from './kubernetes/names.ts';
 import type { StoredObject } from './kubernetes/stored-objects.ts';
 import type { PlannedWrites } from './planned-writes.ts';
@@ -58,15 +58,20 @@ export async function readFindings(
       ? keysWithoutLog(past, selection)
       : await findWantedKeys(traceOptions(log, selection, etcdPrefixes), past, request, namedBy(scope));
   const comparison = await compare({ selected, wanted, stopped, client, writes }).finally(wanted.close);
+  await checkExceptions(selected, past);
 
-  const { steps, unwritten } = comparison;
-  const lostKeys = await fit.lostKeys(steps, request.encryptionKeys);
+  const { steps, unwritten, excepted } = comparison;
+  const known = await fit.lostKeys(steps, request.encryptionKeys);
+  for (const step of excepted) known.set(step, { kind: 'excepted' });
+
   const { misfits, living } =
     steps.length === 0
-      ? { misfits: lostKeys, living: new Map<string, StoredObject>() }
-      : await fit.judge(steps, lostKeys);
-  for (const step of steps)
-    if (misfits.get(step)?.kind !== 'controlled') wanted.onWrite(Buffer.from(step.key), step.found === null);
+      ? { misfits: known, living: new Map<string, StoredObject>() }
+      : await fit.judge(steps, known);
+  for (const step of steps) {
+    const cause = misfits.get(step);
+    if (cause === undefined || isFailure(cause)) wanted.onWrite(Buffer.from(step.key), step.found === null);
+  }
 
   return {
     comparison,
@@ -92,6 +97,14 @@ async function checkPast({ request, scope, state, log }: Selected, past: PastKey
   if (scope.kind === 'namespace')
     await checkPastNamespace(scope, past, { revision, mayBeAbsent, hasLog: log !== null });
   return [];
+}
+
+/** A selected key that needs no write is a harmless exception. */
+async function checkExceptions({ exceptions }: Selected, past: PastKeys): Promise<void> {
+  if (exceptions.areAllMatched) return;
+
+  for await (const { key } of past) exceptions.has(key);
+  exceptions.checkMatched();
 }
 
 async function findDeletedLater(

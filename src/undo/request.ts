@@ -1,6 +1,7 @@
 import type { RestorePlan } from '../backup/restore/restore-plan.ts';
 import type { GivenScope } from './history/history.ts';
 import type { SnapshotPoint } from './history/snapshot.ts';
+import type { Decryption } from './kubernetes/decryption.ts';
 
 /** The moment whose keys come back. */
 export type UndoPoint = RestorePlan | SnapshotPoint;
@@ -8,6 +9,8 @@ export type UndoPoint = RestorePlan | SnapshotPoint;
 /** What the command line asks for. */
 export interface UndoRequest {
   readonly scope: GivenScope;
+  /** The keys or objects to leave out, and the namespace of those names that have none. */
+  readonly except?: { readonly texts: readonly Buffer[]; readonly namespace: string | null };
   /** Whether the objects that depend on the selected ones are selected too. */
   readonly cascade: boolean;
   readonly to: string;
@@ -23,6 +26,8 @@ export interface UndoRequest {
   readonly encryptionKeys: readonly string[];
   /** The cluster that may be written to although the backup is another's. */
   readonly otherClusterId?: string | undefined;
+  /** Only for the preview. The stored bytes are written. */
+  readonly decryption?: Decryption | null;
   readonly isDryRun: boolean;
   /** Whether the plan is to name every key, and not only the first ones. */
   readonly listsAll: boolean;

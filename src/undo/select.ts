@@ -3,6 +3,8 @@ import { RestoreError } from '../backup/restore/restore-error.ts';
 import type { RestorePlan } from '../backup/restore/restore-plan.ts';
 import { parseTarget } from '../backup/restore/restore-target.ts';
 import { type ArchiveGuard, coveredPoint, whyNoOverwrite, whyUntilIsAmbiguous } from './archive-guard.ts';
+import { Exceptions } from './exceptions.ts';
+import { planPeriodStart } from './history/archive-start.ts';
 import { findScope, type PastState, stateAt } from './history/history.ts';
 import type { Scope, Selection } from './history/selection.ts';
 import { findSnapshotScope, type Snapshot } from './history/snapshot.ts';
@@ -24,6 +26,7 @@ export interface Selected<Log extends UndoLog | null = UndoLog | null> {
   readonly request: UndoRequest;
   readonly scope: Scope;
   readonly selection: Selection;
+  readonly exceptions: Exceptions;
   /** Which other objects go with those of `selection`, if any. */
   readonly reach: Reach | null;
   readonly etcdPrefixes: readonly string[];
@@ -48,6 +51,7 @@ export async function selectInSnapshot(
     request,
     scope,
     selection,
+    exceptions: new Exceptions(request, etcdPrefixes),
     reach: findReach(request),
     etcdPrefixes,
     point: snapshot,
@@ -63,7 +67,9 @@ export async function selectInArchive(request: UndoRequest, ports: UndoPorts): P
   let guard = await createGuard(ports);
   const known = await client.revision(signal);
 
-  const point = await coveredPoint({ moment: request.to, epoch: request.epoch }, known, guard);
+  const start = { moment: request.to, epoch: request.epoch };
+  const planStart = (): Promise<RestorePlan> => coveredPoint(start, known, guard);
+  const point = await (request.beforeDeletion ? planPeriodStart(start, ports, planStart) : planStart());
   const { ancestry, revision } = point;
   if (parseTarget(request.to).kind === 'time' && revision === ancestry.head)
     ports.remark(`The archive ends at revision ${revision}, so that time stands for this revision.`);
@@ -89,6 +95,7 @@ export async function selectInArchive(request: UndoRequest, ports: UndoPorts): P
     request,
     scope,
     selection,
+    exceptions: new Exceptions(request, etcdPrefixes),
     reach: findReach(request),
     etcdPrefixes,
     point,
@@ -103,7 +110,13 @@ function findReach({ cascade, scope }: UndoRequest): Reach | null {
   return scope.kind === 'object' ? 'owned' : null;
 }
 
-async function createGuard({ history, target, view, clock, remark }: UndoPorts): Promise<ArchiveGuard> {
+export async function createGuard({
+  history,
+  target,
+  view,
+  clock,
+  remark,
+}: UndoPorts): Promise<ArchiveGuard> {
   if (target.kind === 'scheduled') {
     const { archive } = await view();
     return { history, target, clock, remark, view, isOwnArchive: archive?.id === history.archive.id };

@@ -1,8 +1,8 @@
 import { laterOf } from '../backup/backend/revision-key.ts';
-import { EtcdError } from '../etcd/port.ts';
 import type { UndoClient } from '../etcd/undo-port.ts';
 import { type ArchiveGuard, awaitArchived, awaitRevision } from './archive-guard.ts';
 import { PASS_PAUSE_MS } from './causes/marks.ts';
+import type { Exceptions } from './exceptions.ts';
 import { asEntry, bufferOf, type Entry } from './history/entry.ts';
 import { type Selection, selectionOf } from './history/selection.ts';
 import { isEphemeralClaim } from './kubernetes/controlled-pods.ts';
@@ -13,6 +13,7 @@ import { CLAIMS, DEFINITIONS, isContainer, VOLUMES } from './kubernetes/types.ts
 import { unmarkedValue } from './kubernetes/unmarked-value.ts';
 import { findVolumesAtStake, type VolumesAtStake } from './kubernetes/volumes-at-stake.ts';
 import { presentKeys } from './reading/present-keys.ts';
+import { readKeyAt } from './reading/recent-values.ts';
 import { type KeyDeletion, type TracedKeys, type TraceOptions, tracePeriod } from './reading/traced-keys.ts';
 
 /*
@@ -26,6 +27,7 @@ export interface StopOptions extends TraceOptions {
   readonly client: UndoClient;
   readonly guard: ArchiveGuard;
   readonly reach: Reach | null;
+  readonly exceptions: Exceptions;
   /** Is called as soon as an object is seen to be marked, before anything that could wait or refuse. */
   readonly protect: (volumes: VolumesAtStake) => void;
 }
@@ -127,9 +129,11 @@ export class DeletionStop {
   }
 
   async #findSuspects(): Promise<Suspect[]> {
-    const { client, history, point, selection, etcdPrefixes, reach } = this.#options;
+    const { client, history, point, selection, exceptions, etcdPrefixes, reach } = this.#options;
     const has = (key: Buffer, modRevision: bigint): boolean =>
-      (reach !== null || selection.has(key)) && this.#cleared.get(key.toString()) !== modRevision;
+      (reach !== null || selection.has(key)) &&
+      !exceptions.has(key) &&
+      this.#cleared.get(key.toString()) !== modRevision;
 
     const suspects: Suspect[] = [];
     for (const resource of STOPPED_RESOURCES) {
@@ -208,23 +212,10 @@ export class DeletionStop {
       return unmarked && withNextGeneration(unmarked, 0n);
     }
 
-    const past = await this.#readPast(entry.key, before);
-    return past === undefined || past.value.equals(entry.value) ? null : past.value;
-  }
-
-  /** etcd keeps the last minutes itself. Only beyond them is a full backup needed. */
-  async #readPast(key: Buffer, revision: bigint): Promise<Entry | undefined> {
     const { client, history, point } = this.#options;
-    try {
-      return (await client.get([key], history.signal, revision)).map(asEntry)[0];
-    } catch (error) {
-      if (!(error instanceof EtcdError && error.code === 'compacted')) throw error;
-    }
-
-    const plan = await history.plan(String(revision), point.ancestry.epoch.document.epoch);
-    for await (const entry of await history.keysAt(plan, selectionOf({ kind: 'key', text: key })))
-      return entry;
-    return undefined;
+    const { epoch } = point.ancestry.epoch.document;
+    const past = await readKeyAt(entry.key, before, { client, history, epoch });
+    return past === undefined || past.value.equals(entry.value) ? null : past.value;
   }
 
   /** Whether the stopped deletions have reached another key between two revisions. */

@@ -31,6 +31,8 @@ export type Treatment =
   | 'notArchived'
   /** A controller makes the object: it is a pod, was made for one, or follows from an object that is reverted. */
   | 'controlled'
+  /** `--except` names the key, or an object that it needs or that needs it. */
+  | 'excepted'
   /** The write would do harm, or Kubernetes would delete the object again. */
   | 'unsafe';
 

@@ -27,7 +27,7 @@ export async function runSnapshotUndo(
 export async function runUndo(request: UndoRequest, ports: UndoPorts): Promise<UndoReport | null> {
   await checkArchiveCluster(request, ports);
   const selected = await selectInArchive(request, ports);
-  const { scope, selection, reach, etcdPrefixes, whyOnlyMissing } = selected;
+  const { scope, selection, exceptions, reach, etcdPrefixes, whyOnlyMissing } = selected;
   const { guard, point, until } = selected.log;
   const { history, client, protect } = ports;
   const stop = new DeletionStop({
@@ -35,6 +35,7 @@ export async function runUndo(request: UndoRequest, ports: UndoPorts): Promise<U
     point,
     until,
     selection,
+    exceptions,
     etcdPrefixes,
     guard,
     client,

@@ -10,13 +10,14 @@ const SHOP = { kind: 'namespace', text: 'shop', etcdPrefix: undefined } as const
 
 async function preview(
   cluster: MemoryCluster,
-  request: Partial<UndoRequest> & { to: string },
+  request: Partial<UndoRequest> & { to: string; values?: true },
 ): Promise<string> {
   const undo = await cluster.undo(ALL, { ...request, isDryRun: true });
   const flags = {
     archive: '/archive',
     ...request,
     scope: undefined,
+    except: request.except?.texts,
     list: request.listsAll,
   } as unknown as UndoFlags;
   return previewLines(undo, 'etcd', flags).join('\n');
@@ -127,4 +128,46 @@ test('a preview without keys says why', async () => {
     'No such key has changed between --to and --until.',
   );
   expect(await preview(cluster, { to, scope })).toContain('write --object configmap/NAMESPACE/auth');
+});
+
+const withData = (data: object): string => object('c', [], { data });
+
+test('a preview names the fields that are reverted, and shows their values only on request', async () => {
+  const cluster = await shopWith({ 'secrets/shop/db': withData({ password: 'old', user: 'same' }) });
+  const to = cluster.change(below({ 'secrets/shop/db': withData({ password: 'new', user: 'same' }) }));
+  const request = { to, overwrite: true, isDryRun: true };
+
+  expect(await preview(cluster, request)).toContain(
+    'REVERTED, from now to then:\n    secret shop/db\n      data.password\n',
+  );
+  expect(await preview(cluster, { ...request, values: true })).toContain('      data.password: new -> old\n');
+  expect(await preview(cluster, { to })).toMatch(
+    /fields are left as they are.*\n {4}secret shop\/db\n {6}data.password\n/,
+  );
+
+  const undo = await cluster.undo(ALL, request);
+  expect(listJson(undo)).toEqual([expect.objectContaining({ fields: [{ path: 'data.password' }] })]);
+  expect(listJson(undo, true)).toMatchObject([{ fields: [{ before: 'new', after: 'old' }] }]);
+});
+
+test('a preview of many reverts says whose fields it does not show', async () => {
+  const all = (value: string): Record<string, string> =>
+    numbered(1_005, (n) => [`configmaps/shop/c${n}`, withData({ value })]);
+  const cluster = await shopWith({});
+  cluster.change(below(all('old')));
+  const text = await preview(cluster, { to: cluster.change(below(all('new'))), overwrite: true });
+
+  expect(text.match(/data\.value/g)).toHaveLength(20);
+  expect(text).toMatch(/those of 980 more objects \(see --list\)\n {4}and 5 more objects, not compared/);
+});
+
+test('a command that repeats the undo keeps its exceptions', async () => {
+  const cluster = await shopWith({ 'secrets/shop/a': object('a'), 'secrets/shop/b': object('b') });
+  const to = cluster.change(below({ 'secrets/shop/a': withData({}) }));
+  cluster.delete('secrets');
+  const except = { texts: [Buffer.from('secret/b')], namespace: 'shop' };
+
+  expect(await preview(cluster, { scope: SHOP, to, except })).toContain(
+    'undo --namespace shop --except secret/b ',
+  );
 });

@@ -92,13 +92,6 @@ export class MemoryCluster {
     await this.archive();
     const scope = { kind: 'prefix', text: prefix, etcdPrefix: undefined } as const;
     const defaults = { until: undefined, epoch: undefined, overwrite: false, prune: false, expired: false };
-    const ignore = (): void => undefined;
-    const sleep = async (durationMs: number): Promise<void> => {
-      this.#elapsedMs += durationMs;
-      this.story.push(`${durationMs / 1000} s`);
-      await this.onPause();
-      await this.archive();
-    };
     const report = await runUndo(
       {
         scope,
@@ -110,28 +103,38 @@ export class MemoryCluster {
         ...defaults,
         ...request,
       },
-      {
-        ...{
-          history: this.history,
-          client: this.client,
-          preview: ignore,
-          remark: ignore,
-          onProgress: ignore,
-        },
-        clock: { wallMs: () => 1e6, monotonicMs: () => this.#elapsedMs, sleep },
-        target: { kind: 'scheduled' },
-        view: async () => this.view,
-        audit: async ({ stage }) => void this.story.push(stage),
-        protect: ignore,
-        previewStop: ignore,
-        confirmStop: async () => true,
-        onStopped: ignore,
-        confirm: async () => true,
-        ...ports,
-      },
+      this.ports(ports),
     );
     if (report === null) throw new Error('the stop was declined');
     return report;
+  }
+
+  ports(ports: Partial<UndoPorts>): UndoPorts {
+    const ignore = (): void => undefined;
+    const sleep = async (durationMs: number): Promise<void> => {
+      this.#elapsedMs += durationMs;
+      this.story.push(`${durationMs / 1000} s`);
+      await this.onPause();
+      await this.archive();
+    };
+
+    return {
+      history: this.history,
+      client: this.client,
+      preview: ignore,
+      remark: ignore,
+      onProgress: ignore,
+      clock: { wallMs: () => 1e6, monotonicMs: () => this.#elapsedMs, sleep },
+      target: { kind: 'scheduled' },
+      view: async () => this.view,
+      audit: async ({ stage }) => void this.story.push(stage),
+      protect: ignore,
+      previewStop: ignore,
+      confirmStop: async () => true,
+      onStopped: ignore,
+      confirm: async () => true,
+      ...ports,
+    };
   }
 
   get view(): Awaited<ReturnType<UndoPorts['view']>> {

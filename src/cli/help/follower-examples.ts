@@ -55,12 +55,13 @@ Example: find a deletion, and get the command that undoes it:
   ${SUMMARY_HELP}`,
 
   undo: () => `
-Example: find a deletion, and run the undo that this command prints:
-  ${SUMMARY_HELP}
-
-Or bring back the Deployment web of the namespace shop, as it was at revision 554:
-  etcd-mesos backup undo --object deployment/shop/web --to 554 \\
+Example: bring back the ConfigMap flags of the namespace shop, as it was when it
+was last deleted:
+  etcd-mesos backup undo --object cm/shop/flags \\
     --config ${DIRECTORY} --endpoints ${ENDPOINT}
+
+Or find a deletion or an edit, and run the undo that this command prints:
+  ${SUMMARY_HELP}
 
 A backup follower's directory supplies the archive, its key and credentials, and
 the certificate for the same --endpoints. On Mesos, omit --endpoints.`,

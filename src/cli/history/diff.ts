@@ -1,3 +1,4 @@
+import { planPeriodStart } from '../../undo/history/archive-start.ts';
 import { changeOf, pairsOf } from '../../undo/history/entry.ts';
 import { findScope, type GivenScope, keysToCompare } from '../../undo/history/history.ts';
 import type { PastKeys } from '../../undo/history/keys-at.ts';
@@ -5,7 +6,15 @@ import { readDecryption } from './decryption-flag.ts';
 import { type Difference, diffJson, diffLines } from './diff-text.ts';
 import type { DiffFlags } from './history-flags.ts';
 import { pointText } from './history-text.ts';
-import { jsonArray, momentsOf, printAll, reading, remarkOnEnd, remarkOnEpochs } from './stream-output.ts';
+import {
+  jsonArray,
+  momentsOf,
+  printAll,
+  reading,
+  remark,
+  remarkOnEnd,
+  remarkOnEpochs,
+} from './stream-output.ts';
 
 /** Runs `etcd-mesos backup diff`. */
 export async function printDiff(
@@ -19,7 +28,7 @@ export async function printDiff(
   await reading(flags, { moments: momentsOf(moments, flags) }, async (history) => {
     for (const moment of moments) await remarkOnEpochs(history, [moment], flags);
 
-    const from = await history.plan(moments[0], flags.epoch);
+    const from = await planPeriodStart({ moment: moments[0], epoch: flags.epoch }, { history, remark });
     const to = await history.plan(moments[1], flags.epoch);
     const scope = await findScope(given, history, { ...from, needsPrefixes: false });
     const found = differences(...(await keysToCompare(history, from, to, scope.selection)));

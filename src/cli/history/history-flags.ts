@@ -41,7 +41,9 @@ export interface GetFlags extends HistoryFlags, FormatFlags, ObjectFlags {
   readonly at: string;
 }
 export interface UndoFlags extends HistoryFlags, ConnectionFlags, EndpointFlags {
-  readonly to: string;
+  /** If this is absent, the latest deletion decides. */
+  readonly to?: string;
+  readonly except?: readonly Buffer[];
   readonly until?: string;
   readonly beforeDeletion?: true;
   readonly cascade?: true;

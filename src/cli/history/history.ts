@@ -123,9 +123,9 @@ function addObjectFormats(command: Command): Command {
 function registerUndo(undo: Command): void {
   undo
     .description('Stop a deletion, and put deleted keys back into the running cluster, after a preview')
-    .requiredOption(
+    .option(
       '--to <moment>',
-      'The revision or time, such as "10m ago", whose keys come back. Optional with --snapshot',
+      'The revision or time, such as "10m ago", whose keys come back; default: just before their latest deletion, or the end of a --snapshot',
       parseMoment,
     )
     .option('--until <moment>', 'Undo only the changes up to this moment', parseMoment)
@@ -135,7 +135,14 @@ function registerUndo(undo: Command): void {
         'Select only the keys whose deletion began between --to and --until, each as it was at that moment',
       ).conflicts('prune'),
     )
+    .option(
+      '--except <kind/name>',
+      'Leave out this object or key, and the objects that cannot do without it. Repeatable',
+      (text, earlier: readonly Buffer[] = []) => [...earlier, parseKey(parseNonEmpty(text))],
+    )
     .option('--list', 'Name every key in the preview')
+    .option('--values', 'Show the values of the fields that differ. They may be secrets')
+    .addOption(decryptionOption())
     .addOption(new Option('--dry-run', 'Show the preview, and change nothing').conflicts('yes'))
     .option('--yes', 'Do not ask for confirmation');
   addGroup(undo, 'Changing more:', () =>
@@ -158,9 +165,6 @@ function registerUndo(undo: Command): void {
         parseClusterId,
       ),
   );
-  undo.on('option:snapshot', () => {
-    if (undo.getOptionValue('to') === undefined) undo.setOptionValueWithSource('to', 'head', 'implied');
-  });
   addFollowerExample(addEndpointOptions(addConnectionOptions(undo)), 'undo')
     .addHelpText(
       'after',
@@ -176,6 +180,8 @@ function registerUndo(undo: Command): void {
             : 'see docs/any-etcd.md';
         undo.error(forReader(sentences`error: the prefix is empty. To take the whole cluster back, ${way}`));
       }
+      if (flags.until !== undefined && flags.to === undefined) undo.error('error: --until needs --to');
+      if (flags.prune && (flags.to ?? flags.snapshot) === undefined) undo.error('error: --prune needs --to');
       await (await import('./undo.ts')).undoKeys(scope, flags);
     });
 }

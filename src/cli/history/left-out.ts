@@ -145,6 +145,8 @@ function explain(cause: Cause, undo: PreparedUndo, flags: UndoFlags): Omit<LeftO
         reason: 'They were made for a pod that has ended. Its controller makes new ones.',
         command: null,
       };
+    case 'excepted':
+      return { reason: 'They need an object that --except leaves out.', command: null };
     case 'encryptionKey':
       return {
         reason:

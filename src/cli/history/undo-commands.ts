@@ -58,6 +58,9 @@ export function inverseOf({ scope, done }: UndoReport, flags: UndoFlags): string
 
 function choicesOf(flags: UndoFlags): Options {
   return {
+    // An exception takes its namespace from there.
+    ...(flags.except && flags.object && { namespace: flags.namespace }),
+    except: flags.except,
     'etcd-prefix': flags.etcdPrefix === '' ? '/' : flags.etcdPrefix,
     cascade: flags.cascade,
     until: flags.until,

@@ -25,6 +25,7 @@ import { accountFor, shownKey } from './object-lists.ts';
 import { otherValueLines } from './other-values.ts';
 import { recreatedLines } from './recreated-keys.ts';
 import { bytesField } from './stream-output.ts';
+import { changedFieldLines, changedFieldsJson } from './undo-fields.ts';
 import { remarkLines } from './undo-remarks.ts';
 
 const PLANNED: Readonly<Record<Treatment, string>> = {
@@ -41,6 +42,7 @@ const PLANNED: Readonly<Record<Treatment, string>> = {
   terminating: 'left out, because Kubernetes was already deleting them (choose an earlier --to)',
   notArchived: 'NOT reverted or deleted, because only missing keys can come back',
   unsafe: 'LEFT OUT, because they do not fit the cluster as it is now (see below)',
+  excepted: 'left out by --except, or because they cannot do without such a key',
   controlled: 'left to their controllers, such as pods that are made anew',
   same: 'already as they were, so nothing is written',
 };
@@ -74,6 +76,7 @@ const NOT_BACK: readonly Treatment[] = [
   'markedPod',
   'leaseEnded',
   'terminating',
+  'excepted',
 ];
 const ONLY_COUNTED: readonly Outcome[] = ['bringBack', 'revert', 'prune', 'unsafe', 'deletedAgain'];
 const SHORT_LIST = 10;
@@ -105,6 +108,7 @@ export function previewLines(undo: PreparedUndo, cluster: string, flags: UndoFla
     '',
     ...unknownNames.map((name) => printable(`There was no ${nameText(name)} at --to.`)),
     ...(plan.treatments.size === 0 ? emptyLines(undo, flags) : treatmentLines(undo, flags)),
+    ...changedFieldLines(undo, flags),
     ...recreatedLines(undo, flags),
     ...otherValueLines(undo, flags),
     ...remarkLines(undo, flags.list ? Number.POSITIVE_INFINITY : SHORT_LIST),
@@ -181,13 +185,19 @@ function plainKeysOf(plan: UndoPlan, treatment: Treatment): KeyCount {
 }
 
 /** Every selected key that is not as it was. */
-export function listJson({ plan }: PreparedUndo): object[] {
+export function listJson(undo: PreparedUndo, showsValues = false): object[] {
+  const { plan } = undo;
   const treatments = [...plan.treatments.keys()].filter((treatment) => treatment !== 'same');
   return treatments.flatMap((treatment) => [
     ...plainKeysOf(plan, treatment).keys.map((key) => ({ ...bytesField('key', key), treatment })),
     ...(plan.objects.get(treatment) ?? []).map((object) => {
       const name = nameObject(object);
-      return { key: object.key, treatment, object: name === null ? undefined : objectArgument(name) };
+      return {
+        key: object.key,
+        treatment,
+        object: name === null ? undefined : objectArgument(name),
+        ...changedFieldsJson(object.key, undo, showsValues),
+      };
     }),
   ]);
 }

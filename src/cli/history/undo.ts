@@ -1,7 +1,8 @@
 import { reportSource, type SourceReport } from '../../backup/reading/open-backups.ts';
-import { parseTarget } from '../../backup/restore/restore-target.ts';
+import { parseTarget, whenText } from '../../backup/restore/restore-target.ts';
 import { describeError } from '../../base/errors.ts';
 import { command, sentences } from '../../base/message.ts';
+import { printable } from '../../base/printable-text.ts';
 import { shownLocation } from '../../runtime/archive/snapshot-location.ts';
 import { openExternalTarget } from '../../runtime/history/external-target.ts';
 import { openScheduledTarget, type UndoTarget } from '../../runtime/history/undo.ts';
@@ -9,8 +10,11 @@ import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
 import { fallsShort } from '../../undo/check.ts';
 import type { GivenScope } from '../../undo/history/history.ts';
+import { objectText } from '../../undo/kubernetes/names.ts';
+import { findLatestDeletion } from '../../undo/latest-deletion.ts';
 import type { ClusterPorts, UndoReport } from '../../undo/ports.ts';
 import type { UndoPoint, UndoRequest } from '../../undo/request.ts';
+import type { LatestDeletion } from '../../undo/summary/latest.ts';
 import { runSnapshotUndo, runUndo } from '../../undo/undo.ts';
 import { UndoError } from '../../undo/undo-error.ts';
 import { progressOn } from '../backup/progress.ts';
@@ -19,6 +23,7 @@ import { prettyJson, printLine } from '../common/output.ts';
 import { connect } from '../common/scheduler-flags.ts';
 import { textOf } from '../common/text-layout.ts';
 import { findClusterIds } from './archived-clusters.ts';
+import { readDecryption } from './decryption-flag.ts';
 import { readEtcdAccess } from './endpoint-flags.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { leftOutLines, leftOutOf } from './left-out.ts';
@@ -29,19 +34,26 @@ import { inverseOf, momentOf, repetitionOf } from './undo-commands.ts';
 import { countsJson, listJson, previewLines, resultLines } from './undo-text.ts';
 import { PROTECT_FIRST, retainCommands } from './volume-patches.ts';
 
-/** A snapshot file has no `source`. */
-type Report = UndoReport & { readonly source?: SourceReport };
+/** The command line, with the moments that it has left open. */
+type TimedFlags = UndoFlags & { readonly to: string };
+
+interface Report extends UndoReport {
+  readonly flags: TimedFlags;
+  /** A snapshot file has none. */
+  readonly source?: SourceReport;
+}
+
+const ROOTS_NAMED = 3;
 
 /** Runs `etcd-mesos backup undo`. */
-export async function undoKeys(scope: GivenScope, flags: UndoFlags): Promise<void> {
-  const { to, until } = flags;
-  for (const moment of [to, until ?? to]) parseTarget(moment);
+export async function undoKeys(scope: GivenScope, typed: UndoFlags): Promise<void> {
+  for (const moment of [typed.to, typed.until]) if (moment !== undefined) parseTarget(moment);
 
-  const target = await openTarget(scope, flags);
-  const result = await undoInto(target, scope, flags).finally(target.close);
+  const target = await openTarget(scope, typed);
+  const result = await undoInto(target, scope, typed).finally(target.close);
   if (result === null) return;
 
-  const { plan, point, done } = result;
+  const { plan, point, done, flags } = result;
   const isDeclined = done === null && plan.count > 0 && flags.dryRun !== true;
   if (!isDeclined) report(result, flags);
   if (result.stop?.hasLasted === false) remark(RELAPSE);
@@ -66,17 +78,22 @@ async function openTarget(scope: GivenScope, flags: UndoFlags): Promise<UndoTarg
   return await openScheduledTarget(await connect(flags), repetition, flags.etcdPasswordFile);
 }
 
-async function undoInto(target: UndoTarget, scope: GivenScope, flags: UndoFlags): Promise<Report | null> {
+async function undoInto(target: UndoTarget, scope: GivenScope, typed: UndoFlags): Promise<Report | null> {
   const { client, view, notify } = target;
-  const request = requestOf(scope, flags);
+  const decryption = await readDecryption(typed);
+  const protections = new Set<string>();
   if (notify === null) remark('Without a scheduler, no audit log records this undo.');
 
-  const withPorts = async <T>(signal: AbortSignal, run: (ports: ClusterPorts) => Promise<T>): Promise<T> => {
+  const withPorts = async <T>(
+    flags: UndoFlags,
+    signal: AbortSignal,
+    run: (ports: ClusterPorts) => Promise<T>,
+  ): Promise<T> => {
     const questions = new Questions(flags, signal);
     const progress = progressOn(process.stderr, { isWanted: process.stderr.isTTY === true });
     try {
       return await run({
-        ...dialogue(questions, target.name, flags),
+        ...dialogue(questions, target.name, flags, protections),
         client,
         view,
         clock: createSystemClock(),
@@ -94,30 +111,63 @@ async function undoInto(target: UndoTarget, scope: GivenScope, flags: UndoFlags)
     }
   };
 
-  if (flags.snapshot !== undefined) {
-    const file = { location: flags.snapshot, moment: flags.to, workDir: flags.workDir };
-    return await readingSnapshot(file, (snapshot) =>
-      withPorts(snapshot.signal, (ports) => {
+  if (typed.snapshot !== undefined) {
+    const flags = { ...typed, to: typed.to ?? 'head' };
+    const request = { ...requestOf(scope, flags), decryption };
+    const file = { location: typed.snapshot, moment: flags.to, workDir: flags.workDir };
+
+    const undone = await readingSnapshot(file, (snapshot) =>
+      withPorts(flags, snapshot.signal, (ports) => {
         const archivedClusterIds = (): Promise<readonly string[]> => findClusterIds(flags, snapshot.signal);
         return runSnapshotUndo(request, snapshot, { ...ports, archivedClusterIds });
       }),
     ).finally(endDespiteHungFiles);
+    return { ...undone, flags };
   }
 
   // The newest epoch must have what the undo overwrites.
-  const moments = [...momentsOf([flags.to, flags.until], flags), ...momentsOf(['head'], {})];
-  return await reading(flags, { moments, followsWriter: true }, async (history, { chosen }) => {
-    await remarkOnEpochs(history, [flags.to, flags.until], flags);
-    const undone = await withPorts(history.signal, (ports) =>
-      runUndo(request, { ...ports, history, target: target.oversight }),
+  const moments = [...momentsOf([typed.to ?? 'head', typed.until], typed), ...momentsOf(['head'], {})];
+  return await reading(typed, { moments, followsWriter: true }, async (history, { chosen }) => {
+    await remarkOnEpochs(history, [typed.to, typed.until], typed);
+    const archive = { history, target: target.oversight };
+
+    const flags = await withPorts(typed, history.signal, async (ports) => {
+      if (typed.to !== undefined) return { ...typed, to: typed.to };
+      return takeDeletion(
+        await findLatestDeletion({ scope, epoch: typed.epoch }, { ...ports, ...archive }),
+        typed,
+      );
+    });
+
+    const request = { ...requestOf(scope, flags), decryption };
+    const undone = await withPorts(flags, history.signal, (ports) =>
+      runUndo(request, { ...ports, ...archive }),
     );
-    return undone && { ...undone, source: reportSource(chosen) };
+    return undone && { ...undone, flags, source: reportSource(chosen) };
   });
 }
 
-function requestOf(scope: GivenScope, flags: UndoFlags): UndoRequest {
+/** Says which deletion is undone, and selects it as the command of a summary would. */
+function takeDeletion({ before, until, began, roots }: LatestDeletion, flags: UndoFlags): TimedFlags {
+  const names = roots.slice(0, ROOTS_NAMED).map(objectText).join(', ');
+  const what = roots.length === 0 ? '' : `, with ${names}${roots.length > ROOTS_NAMED ? ' and more' : ''}`;
+  remark(
+    `The latest deletion of these keys began ${whenText('at', began)}, just after revision ${before}${printable(what)}. ` +
+      'Only that one is undone. backup log --summary lists others.',
+  );
+
+  return {
+    ...flags,
+    to: String(before),
+    ...(until !== undefined && { until: String(until) }),
+    beforeDeletion: true,
+  };
+}
+
+function requestOf(scope: GivenScope, flags: TimedFlags): UndoRequest {
   return {
     scope,
+    except: { texts: flags.except ?? [], namespace: flags.namespace ?? null },
     to: flags.to,
     until: flags.until,
     epoch: flags.epoch,
@@ -133,15 +183,18 @@ function requestOf(scope: GivenScope, flags: UndoFlags): UndoRequest {
   };
 }
 
-/** The previews and questions of both phases. */
+/**
+ * The previews and questions of both phases.
+ * @param printed the commands for volumes that were printed already
+ */
 function dialogue(
   questions: Questions,
   cluster: string,
   flags: UndoFlags,
+  printed: Set<string>,
 ): Pick<ClusterPorts, 'protect' | 'previewStop' | 'confirmStop' | 'onStopped' | 'preview' | 'confirm'> {
   const stream = flags.json === true ? process.stderr : process.stdout;
   const print = (lines: readonly string[]): void => void stream.write(textOf(lines));
-  const printed = new Set<string>();
   let refusal: string | undefined;
 
   return {
@@ -179,10 +232,11 @@ function report(undo: Report, flags: UndoFlags): void {
     const otherValues = otherValuesJson(undo, flags);
     const runsAgain = plan.remarks.get('runsAgain')?.keys.map(String) ?? [];
     const oldGeneration = plan.remarks.get('oldGeneration')?.keys.map(String) ?? [];
-    const list = listJson(undo);
+    const list = listJson(undo, flags.values === true);
     const json = {
       source: undo.source,
       to,
+      until: flags.until,
       stop,
       whyOnlyMissing: whyOnlyMissing ?? undefined,
       ...preview,

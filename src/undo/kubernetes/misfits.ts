@@ -32,10 +32,15 @@ export type Cause =
   | { readonly kind: 'mounted'; readonly by: string }
   | { readonly kind: 'taken'; readonly value: string; readonly by: string }
   | { readonly kind: 'encryptionKey'; readonly name: string }
+  /** The operator has asked for that, so it is no failure. */
+  | { readonly kind: 'excepted' }
   /** It is a pod that a controller makes, or was made for one. That is no failure (rule H12). */
   | { readonly kind: 'controlled' };
 
 const CONTROLLED: Cause = { kind: 'controlled' };
+
+/** Whether an undo falls short if it leaves an object out for this cause. */
+export const isFailure = ({ kind }: Cause): boolean => kind !== 'controlled' && kind !== 'excepted';
 
 /** The objects that some steps can touch. */
 export interface Surroundings {

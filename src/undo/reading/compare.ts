@@ -10,6 +10,7 @@ import { disownedClaim, withPresentStatus } from '../kubernetes/unmarked-value.t
 import type { PlannedWrites } from '../planned-writes.ts';
 import type { Selected } from '../select.ts';
 import { type Choices, isWrite, type Treatment, treatmentOf } from '../treatment.ts';
+import { ChangedFields } from './changed-fields.ts';
 import { NextGenerations } from './next-generations.ts';
 import { presentKeys } from './present-keys.ts';
 import type { WantedKeys } from './wanted-keys.ts';
@@ -36,6 +37,9 @@ export interface Comparison {
   /** The objects that differ, but are left as they are. */
   readonly unwritten: { readonly treatment: Treatment; readonly object: StoredObject }[];
   readonly recreated: RecreatedKey[];
+  /** The steps that `--except` leaves out. They are steps so that the objects that need them stay out too. */
+  readonly excepted: Step[];
+  readonly fields: ChangedFields;
 }
 
 interface CompareOptions {
@@ -60,7 +64,7 @@ export async function compare({
   client,
   writes,
 }: CompareOptions): Promise<Comparison> {
-  const { request, scope, state, etcdPrefixes, whyOnlyMissing } = selected;
+  const { request, scope, exceptions, state, etcdPrefixes, whyOnlyMissing } = selected;
   const { until, deletions } = wanted;
   const choices: Choices = { overwrite: request.overwrite, prune: request.prune, until, deletions, stopped };
   const comparison: Comparison = {
@@ -70,6 +74,8 @@ export async function compare({
     steps: [],
     unwritten: [],
     recreated: [],
+    excepted: [],
+    fields: new ChangedFields(request.decryption ?? null),
   };
   const isAlive = leaseCheck(client, state.signal);
   const isNamed = namedBy(scope);
@@ -79,6 +85,7 @@ export async function compare({
     wanted.past,
     presentKeys(client, wanted.selection, state.signal),
   )) {
+    const isExcepted = exceptions.has(key);
     if (until?.existed(key) === null) continue;
     const hasEnded = before !== null && before.lease !== after?.lease && !(await isAlive(before.lease));
     const pair = { key, before: hasEnded ? { ...before, lease: 0n } : before, after };
@@ -98,6 +105,10 @@ export async function compare({
     }
 
     const object = difference.wanted ?? difference.found;
+    if (isExcepted && (object === null || !isWrite(treatment))) treatment = 'excepted';
+    if (object !== null && difference.before !== null && after !== null)
+      comparison.fields.add(object, after, difference.before, isWrite(treatment));
+
     if (object === null) countKey(comparison.treatments, treatment, key, request.listsAll);
     else if (!isWrite(treatment)) comparison.unwritten.push({ treatment, object });
 
@@ -111,9 +122,11 @@ export async function compare({
     let put = difference.before;
     if (put !== null && difference.wanted?.isReadable) put = await generations.raise(put, after);
     const write = await writes.add(key, after?.modRevision ?? 0n, put);
-    if (hasEnded) countKey(comparison.withoutLease, 'withoutLease', key);
+    if (hasEnded && !isExcepted) countKey(comparison.withoutLease, 'withoutLease', key);
     if (object !== null) {
-      comparison.steps.push({ key: object.key, write, wanted: difference.wanted, found: difference.found });
+      const step = { key: object.key, write, wanted: difference.wanted, found: difference.found };
+      comparison.steps.push(step);
+      if (isExcepted) comparison.excepted.push(step);
     } else {
       comparison.plainWrites.push(write);
       wanted.onWrite(key, after === null);
