@@ -239,7 +239,7 @@ describe('edits', () => {
 
   test('the edit of a Namespace is reverted by its key, which leaves its contents alone', async () => {
     expect(await textOf([put(900, 'namespaces/shop', object('shop'))])).toMatch(
-      /--to 1 --overwrite .* \/registry\/namespaces\/shop$/,
+      /undo \/registry\/namespaces\/shop --to 1 --overwrite /,
     );
   });
 

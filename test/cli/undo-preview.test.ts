@@ -130,7 +130,7 @@ test('a preview without keys says why', async () => {
   expect(await preview(cluster, { to, scope })).toContain('write --object configmap/NAMESPACE/auth');
 });
 
-const withData = (data: object): string => object('c', [], { data });
+const withData = (data: object): string => object('c', [], { apiVersion: 'v1', kind: 'Secret', data });
 
 test('a preview names the fields that are reverted, and shows their values only on request', async () => {
   const cluster = await shopWith({ 'secrets/shop/db': withData({ password: 'old', user: 'same' }) });

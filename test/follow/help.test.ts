@@ -52,10 +52,11 @@ test('the examples in --help lead from a first backup in S3 to an undo and a who
 
   const [target] = /--to \d+/.exec(proposed) ?? expect.unreachable(proposed);
   operator.places.set('--to 554', target);
-  await operator.run('kubectl -n shop delete deployment web');
-  const [, undo = ''] = await readExample(operator, 'backup undo');
+  await operator.run(`kubectl -n shop create configmap flags --from-literal=colour=green
+    kubectl -n shop delete configmap flags`);
+  const [undo = ''] = await readExample(operator, 'backup undo');
   await operator.run(undo);
-  expect(await operator.run(WEB)).toBe(web);
+  expect(await operator.run('kubectl -n shop get configmap flags -o yaml')).toContain('colour: green');
 
   await operator.run(`kubectl -n shop delete deployment web
     mkdir /etc/kubernetes/stopped

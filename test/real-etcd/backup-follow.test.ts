@@ -109,6 +109,30 @@ test.concurrent('one directory serves a follower and its commands', async (conte
   await awaitAnswer('follower', { warnings: [] });
 });
 
+test.concurrent('an undo needs no moment, and its last line leaves the rest to the directory', async (context) => {
+  const { etcd, path, run, follow, awaitAnswer } = await createSite(context);
+  follow();
+  await awaitAnswer('health', { healthy: true });
+  await etcd.run(...BEFORE, 'del --prefix /app/');
+  await awaitAnswer('backup', { archivedRevision: '4' });
+  const undo = (words: string): Promise<string> => run(`backup undo ${words} --yes --endpoints ${etcd.url}`);
+
+  expect(await undo('/app/never')).toMatch(/^exit 1.*no deletion of these keys/s);
+  expect(await undo('--prefix /app/ --except /app/editted')).toMatch(/^exit 2.*--except names none/s);
+  expect(await undo('--prefix /app/ --prune')).toMatch(/^exit 2.*--prune needs --to/s);
+  expect(await etcd.content()).toBe('');
+
+  const done = await undo('--prefix /app/ --except /app/edited');
+  expect(done).toMatch(/^exit 0.*The latest deletion of these keys began at \S+, just after revision 3/s);
+  expect(done).toMatch(
+    /undo --prefix \/app\/ --to 4 --until 5 --overwrite --prune --endpoints \S+ --config \S+\n/,
+  );
+  expect(done).not.toContain(path('key'));
+  expect(await etcd.content()).toBe('/app/gone old');
+
+  expect(await run('backup diff 2020-01-01T00:00:00Z head')).toMatch(/^exit 0.*does not reach back to 2020/s);
+});
+
 test.concurrent('the readers are told of a gap and of an emptied etcd', async (context) => {
   const { etcd, path, run, follow, awaitAnswer } = await createSite(context);
   const stop = follow();

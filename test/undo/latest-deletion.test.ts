@@ -10,16 +10,9 @@ import { below, objectScope, shopWith } from './shop.ts';
 const SHOP = { kind: 'namespace', text: 'shop', etcdPrefix: undefined } as const;
 const FLAGS = objectScope('cm/shop/flags');
 
-async function latestOf(
-  cluster: MemoryCluster,
-  scope: GivenScope,
-  remarks: string[] = [],
-): Promise<LatestDeletion> {
+async function latestOf(cluster: MemoryCluster, scope: GivenScope): Promise<LatestDeletion> {
   await cluster.archive();
-  return await findLatestDeletion(
-    { scope, epoch: undefined },
-    cluster.ports({ remark: (text) => remarks.push(text) }),
-  );
+  return await findLatestDeletion({ scope, epoch: undefined }, cluster.ports({}));
 }
 
 async function undoLatest(cluster: MemoryCluster, scope: GivenScope): Promise<void> {
@@ -72,7 +65,11 @@ test('keys that were never deleted are refused, and a gap is named', async () =>
   cluster.loseUnarchived();
   cluster.change({ '/other': '' });
   const remarks: string[] = [];
-  await latestOf(cluster, FLAGS, remarks);
+  await cluster.archive();
+  await findLatestDeletion(
+    { scope: FLAGS, epoch: 1 },
+    cluster.ports({ remark: (text) => remarks.push(text) }),
+  );
   expect(remarks).toEqual([expect.stringMatching(/^There may be a later deletion: revisions/)]);
 });
 
