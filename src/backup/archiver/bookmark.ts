@@ -3,6 +3,7 @@ import { uint64Text } from '../../protocol/identifiers.ts';
 import { positionSchema } from '../follow/raft-position.ts';
 import { encodeDocument } from '../format/documents.ts';
 import { readSideDocument } from '../log/side-document.ts';
+import type { ArchiveStore } from '../store/store-port.ts';
 import type { SpoolStorage } from './spool.ts';
 
 const KEY = 'bookmark.json';
@@ -30,10 +31,14 @@ export async function readBookmark(
   { archiveId, epoch }: Pick<Bookmark, 'archiveId' | 'epoch'>,
   signal: AbortSignal,
 ): Promise<Bookmark | null> {
-  const found = store && (await readSideDocument({ store }, KEY, documentSchema, signal));
-  const bookmark = found?.document?.bookmark;
-
+  const bookmark = store && (await readAnyBookmark(store, signal));
   return bookmark?.archiveId === archiveId && bookmark.epoch === epoch ? bookmark : null;
+}
+
+/** Returns `null` if it is absent or damaged. Rejects if the disk fails. */
+export async function readAnyBookmark(store: ArchiveStore, signal: AbortSignal): Promise<Bookmark | null> {
+  const { document } = await readSideDocument({ store }, KEY, documentSchema, signal);
+  return document?.bookmark ?? null;
 }
 
 export async function putBookmark(

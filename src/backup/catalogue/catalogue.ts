@@ -6,7 +6,7 @@ import { storedBytesOf } from '../log/full-data.ts';
 
 /*
  * What a backup location should hold (rule F9). An entry is made after its object is stored, and struck out before it is
- * deleted. So an entry without its object is a loss. No restore reads the catalogue.
+ * deleted. So an entry without its object is a loss. No restore needs the catalogue.
  */
 
 /** Beyond this, the entries in the middle give way. The oldest are those of thinned and pinned backups. */

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { describeChoice, describeFailure, describeLeads } from '../../backup/reading/backup-notes.ts';
 import type { FailedLocation, Located } from '../../backup/reading/locations.ts';
+import { describeLostEnd, findLostEnd } from '../../backup/reading/lost-end.ts';
 import { type Backups, openBackups, reportSource, type Wish } from '../../backup/reading/open-backups.ts';
 import { type ArchiveSurvey, surveyArchive } from '../../backup/upkeep/survey.ts';
 import { CodedError, describeError } from '../../base/errors.ts';
@@ -33,7 +34,8 @@ export async function listBackups(flags: ListFlags, command: Command): Promise<v
   try {
     const backups = await openBackups(sources, NEWEST, { onNote, signal });
     const listing = await surveyLocations(backups, flags, onNote, signal);
-    notes.push(...describeLeads(backups, 0));
+    const lostEnd = await findLostEnd(backups, sources.bookmarks, signal);
+    notes.push(...describeLeads(backups, 0), ...describeLostEnd(lostEnd));
 
     const { chosen } = backups;
     if (sources.locations.length > 1 || chosen.spool !== null) printNote(describeChoice(backups));

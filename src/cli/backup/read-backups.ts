@@ -1,4 +1,5 @@
 import { describeAlternative, describeChoice, describeLeads } from '../../backup/reading/backup-notes.ts';
+import { describeLostEnd, findLostEnd } from '../../backup/reading/lost-end.ts';
 import {
   type Backups,
   isFaultOfLocation,
@@ -25,6 +26,9 @@ export async function readBackups<T>(
     const { spool, positions } = backups.chosen;
     if (sources.locations.length > 1 || spool !== null) printNote(describeChoice(backups));
     for (const note of describeLeads(backups, positions[0]?.epoch ?? 0)) printNote(note);
+
+    const lostEnd = await findLostEnd(backups, sources.bookmarks, signal);
+    for (const note of describeLostEnd(lostEnd)) printNote(note);
 
     return await use(backups).catch((error: unknown) => {
       if (isFaultOfLocation(error)) for (const note of describeAlternative(backups)) printNote(note);

@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { type Bookmark, readAnyBookmark } from '../../backup/archiver/bookmark.ts';
 import {
   LONG_SILENCE_MS,
   type Located,
@@ -18,7 +19,7 @@ import {
   readArchiveKey,
 } from '../../runtime/archive/archive-place.ts';
 import { openDirectoryArchiveStore } from '../../runtime/archive/directory-archive-store.ts';
-import { placeOf, SPOOL_DIRECTORY } from '../../runtime/archive/scheduler-places.ts';
+import { BOOKMARK_DIRECTORY, placeOf, SPOOL_DIRECTORY } from '../../runtime/archive/scheduler-places.ts';
 import { defaultFollowerStateDir } from '../../runtime/follower/follower-config.ts';
 import { readFollowerState } from '../../runtime/follower/follower-state.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
@@ -52,10 +53,12 @@ export async function findBackupSources(given: Given, isTyped: boolean): Promise
 
   const spellings = [first.archive, path.resolve(first.archive)];
   const followers: FollowerState[] = [];
+  const bookmarks: Bookmark[] = [];
   const spools: SpoolSource[] = [];
   for (const each of new Set([stateDir ?? [], defaultFollowerStateDir(), UNIT_STATE_DIR].flat())) {
-    const follower = await readFollower(each);
+    const [follower, bookmark] = await Promise.all([readFollower(each), readBookmarkIn(each)]);
     if (follower !== null) followers.push(follower);
+    if (bookmark !== null) bookmarks.push(bookmark);
 
     const continues: Located['name'][] = [];
     if (isOwnFirst || spellings.includes(follower?.archive?.place ?? '')) continues.push('first');
@@ -79,6 +82,7 @@ export async function findBackupSources(given: Given, isTyped: boolean): Promise
   return {
     locations,
     spools,
+    bookmarks,
     clock,
     rememberedIds: archiveIds(followers.filter(({ archive }) => archive?.place === first.archive)),
     newArchiveIds: archiveIds(
@@ -139,6 +143,17 @@ function sourceOf(
 async function readFollower(stateDir: string): Promise<FollowerState | null> {
   const { signal } = new AbortController();
   return await withDeadline(clock, SILENCE_MS, signal, () => readFollowerState(stateDir)).catch(() => null);
+}
+
+async function readBookmarkIn(stateDir: string): Promise<Bookmark | null> {
+  const { signal } = new AbortController();
+  const read = async (): Promise<Bookmark | null> => {
+    const store = await openDirectoryArchiveStore(path.join(stateDir, BOOKMARK_DIRECTORY), {
+      readOnly: true,
+    });
+    return await readAnyBookmark(store, signal);
+  };
+  return await withDeadline(clock, SILENCE_MS, signal, read).catch(() => null);
 }
 
 async function openSpool(

@@ -1,3 +1,4 @@
+import type { Bookmark } from '../../backup/archiver/bookmark.ts';
 import { assertDefaultTarget } from '../../backup/follow/ended-history.ts';
 import { isFollowed } from '../../backup/follow/follower-names.ts';
 import {
@@ -7,6 +8,7 @@ import {
   describeLocation,
 } from '../../backup/reading/backup-notes.ts';
 import { type LocationSource, lookAtLocation } from '../../backup/reading/locations.ts';
+import { describeLostEnd, findLostEnd } from '../../backup/reading/lost-end.ts';
 import {
   type BackupSources,
   type Backups,
@@ -41,6 +43,8 @@ export interface HostSources extends BackupSources {
   readonly unnamed: readonly LocationSource[];
   /** The archives that a follower on this host has created, without a look at the second location since. */
   readonly newArchiveIds: readonly string[];
+  /** How far the services on this host have archived. */
+  readonly bookmarks: readonly Bookmark[];
 }
 
 export interface BackupsRequest extends Moment, RaiseWish, Omit<RestoreRequest, 'archive' | 'plan'> {
@@ -69,6 +73,10 @@ export interface BackupsControl extends RestoreControl, ReadControl {
   readonly onCandidate: (sentence: string) => void;
 }
 
+interface CheckedBackups extends Backups {
+  readonly lostEnd: Position | null;
+}
+
 /** Restores from the source that has the target, or the most of it (rule F8). Rejects as `restoreTo` does. */
 export async function restoreBackups(
   request: BackupsRequest,
@@ -81,8 +89,11 @@ export async function restoreBackups(
   const { name, spool } = backups.chosen;
   if (name === 'second' || spool !== null) control.onNote(describeChoice(backups));
 
+  const lostEnd = await findLostEnd(backups, sources.bookmarks, control.signal);
+  for (const note of describeLostEnd(lostEnd)) control.onNote(note);
+
   try {
-    return await restoreChosen(backups, request, control);
+    return await restoreChosen({ ...backups, lostEnd }, request, control);
   } catch (error) {
     if (isFaultOfLocation(error)) for (const note of describeAlternative(backups)) control.onNote(note);
     throw error;
@@ -90,7 +101,7 @@ export async function restoreBackups(
 }
 
 async function restoreChosen(
-  backups: Backups,
+  backups: CheckedBackups,
   request: BackupsRequest,
   control: BackupsControl,
 ): Promise<BackupsOutcome> {
@@ -183,7 +194,7 @@ function assertEveryHostHas(
 /** A location counts even if nothing is restored from it, because clients may have seen its revisions. */
 async function lookForReach(
   restored: Position,
-  { all, failed, spools, clock }: Backups,
+  { all, failed, spools, lostEnd, clock }: CheckedBackups,
   unnamed: readonly LocationSource[],
   { onNote, signal }: ReadControl,
 ): Promise<Reach> {
@@ -196,5 +207,6 @@ async function lookForReach(
   const locations = [...all, ...failed, ...others];
   const archived = locations.flatMap(({ ends }) => ends ?? []);
   const unread = locations.filter(({ ends }) => ends === undefined);
-  return findReach(restored, [...archived, ...spools.flatMap(endsOfSpool)], unread.length);
+  const elsewhere = [...spools.flatMap(endsOfSpool), ...(lostEnd === null ? [] : [lostEnd])];
+  return findReach(restored, [...archived, ...elsewhere], unread.length);
 }
