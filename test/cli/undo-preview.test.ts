@@ -96,6 +96,16 @@ test.for([1, 12])(
   },
 );
 
+test('more objects than a command may name get a longer period', async () => {
+  const all = (uid: string): Record<string, string> =>
+    numbered(101, (n) => [`secrets/shop/s${n}`, object(uid)]);
+  const cluster = await shopWith(all('old'));
+  const to = cluster.delete('secrets');
+  const until = cluster.change(below(all('new')));
+
+  expect(await preview(cluster, { to, until, beforeDeletion: true })).toContain('longer period reverts them');
+});
+
 test('many plain keys that were created again get a longer period', async () => {
   const cluster = await shopWith(numbered(20, (n) => [`ranges/r${n}`, 'old']));
   const to = cluster.delete('ranges');

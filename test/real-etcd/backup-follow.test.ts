@@ -123,7 +123,7 @@ test.concurrent('an undo needs no moment, and its last line leaves the rest to t
   expect(await etcd.content()).toBe('');
 
   const done = await undo('--prefix /app/ --except /app/edited');
-  expect(done).toMatch(/^exit 0.*The latest deletion of these keys began at \S+, just after revision 3/s);
+  expect(done).toMatch(/^exit 0.*The latest deletion of these keys began at \S+, just after\srevision 3/s);
   expect(done).toMatch(
     /undo --prefix \/app\/ --to 4 --until 5 --overwrite --prune --endpoints \S+ --config \S+\n/,
   );

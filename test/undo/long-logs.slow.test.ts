@@ -66,3 +66,11 @@ test('the dependents of an owner come back, however many revisions their deletio
 
   expect(paths.filter((path) => cluster.entries.has(at(path)))).toEqual(paths);
 });
+
+test('every key that was created and deleted after --to is counted', SLOW, async () => {
+  const cluster = await shopWith({});
+  const to = cluster.change(Object.fromEntries(Array.from({ length: 10_001 }, (_, n) => [`/app/${n}`, ''])));
+  cluster.delete('/app/');
+
+  expect((await cluster.undo('/app/', { to })).others.get('created')?.count).toBe(10_001);
+});

@@ -6,6 +6,7 @@ import { hasOwner } from '../../undo/kubernetes/objects.ts';
 import { isContainer, ROUTINE } from '../../undo/kubernetes/types.ts';
 import type { PreparedUndo } from '../../undo/ports.ts';
 import type { RecreatedKey } from '../../undo/reading/compare.ts';
+import { NAMES_MAX } from '../../undo/summary/accidents.ts';
 import { paragraph } from '../common/text-layout.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { commandForKey, commandForScope, commandWith } from './undo-commands.ts';
@@ -20,7 +21,7 @@ export function recreatedLines(undo: PreparedUndo, flags: UndoFlags): string[] {
 
   let advice = 'To revert them:';
   let commands = revertCommands(keys, undo, flags);
-  if (commands.length > COMMANDS_MAX) {
+  if (commands.length > COMMANDS_MAX || keys.length > NAMES_MAX) {
     const until = keys.map(({ modRevision }) => modRevision).reduce(laterOf);
     advice = 'A longer period reverts them. It may include other changes, so read its preview:';
     commands = [commandWith(undo, flags, { until, overwrite: true })];

@@ -1,6 +1,7 @@
 import { shortestMs } from '../../backup/format/write-time.ts';
 import { type KeyChange, type Moment, momentAt, type RevisionChanges } from '../history/changes.ts';
 import { retentionOwners } from '../kubernetes/controlled-pods.ts';
+import type { ObjectKey } from '../kubernetes/keys.ts';
 import { isMarked, type KubeObject, objectOf } from '../kubernetes/objects.ts';
 import { isContainer, VOLUMES } from '../kubernetes/types.ts';
 import { HiddenMarks, isEstablishing, JUST_BEFORE_MS, type LastWrite } from './hidden-marks.ts';
@@ -159,13 +160,22 @@ export class CauseFinder {
     if (isLeased) removal.leasedCount += 1;
     if (!isLeased && keys.object === null)
       removal.plainKeys[Math.min(removal.plainKeys.length, REMEMBERED_MAX)] = text;
-    if (expires(keys) || removal.count > REMEMBERED_MAX) return removal;
+    if (expires(keys)) return removal;
+    if (removal.count > REMEMBERED_MAX) {
+      if (keys.object !== null) this.#forget(keys.object, now);
+      return removal;
+    }
 
     this.#lifetimes.noteDeleted(text);
     const lifetime = isLeased ? this.#lifetimes.measure(birth, keys, now) : null;
     if (lifetime !== null) removal.leased.push({ key: Buffer.from(key), lifetime });
     if (!isLeased && keys.object !== null) removal.objects.push(this.owners.recall(keys.object));
     return removal;
+  }
+
+  #forget(object: ObjectKey, now: Moment): void {
+    this.marks.forget(object);
+    this.owners.noteDeleted(object, now);
   }
 
   #explain(removal: Removal, now: Moment): Deleted {

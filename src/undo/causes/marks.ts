@@ -96,11 +96,11 @@ export class Marks {
 
   /** Nothing can be created in a terminating Namespace or under a terminating definition, so that refutes a guess. */
   noteCreated(object: KubeObject, now: Moment): void {
-    this.#forget(object);
+    this.forget(object);
 
     for (const mark of this.#targetsOf(object)) {
       if (mark.evidence === 'read' || longestMs(mark.since, now) <= ADMITTED_MS) continue;
-      if (mark.evidence === 'suspected') this.#forget(mark.object);
+      if (mark.evidence === 'suspected') this.forget(mark.object);
       else if (mark.state === 'marked') stop(mark, now);
     }
   }
@@ -175,7 +175,7 @@ export class Marks {
   }
 
   #put(mark: Mark): Mark {
-    this.#forget(mark.object);
+    this.forget(mark.object);
 
     const name = fullNameOf(mark.object);
     const marks = mark.state === 'deleted' ? this.#deleted : this.#living;
@@ -184,7 +184,7 @@ export class Marks {
     return mark;
   }
 
-  #forget(object: ObjectKey): void {
+  forget(object: ObjectKey): void {
     const name = fullNameOf(object);
     this.#deleted.get(name)?.delete(object.resource);
 

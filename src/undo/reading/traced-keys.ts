@@ -57,7 +57,6 @@ interface Trace {
   lifetime?: Lifetime;
 }
 
-const NEW_KEYS_MAX = 10_000;
 /** Helm deletes the first object of a release within this time after it has marked the release. */
 const HELM_START_MS = 5_000;
 
@@ -294,8 +293,7 @@ export class TracedKeys {
   #isEnding(key: Buffer, { end, isNew, isTransient }: Trace, revision: bigint): boolean {
     if (end !== null) return false;
 
-    if (isNew && !isTransient && this.newKeys.length < NEW_KEYS_MAX)
-      this.newKeys.push({ key: Buffer.from(key), revision: revision - 1n });
+    if (isNew && !isTransient) this.newKeys.push({ key: Buffer.from(key), revision: revision - 1n });
     return true;
   }
 

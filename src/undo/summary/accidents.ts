@@ -30,7 +30,7 @@ export interface Accident
 }
 
 /** Nobody could check a command with more names. */
-const NAMES_MAX = 100;
+export const NAMES_MAX = 100;
 
 /**
  * Joins the bursts, and puts what most likely needs an undo first.

@@ -77,6 +77,16 @@ test('a small part of a burst stays with it when deletions must be forgotten, an
   expect([...conclusionsJson(found, commands)][0]).toMatchObject({ partial: true });
 });
 
+test('a marked object is gone, however many keys its revision deletes before it', async () => {
+  const keys = [...many(10_001, (n) => at(`configmaps/shop/c-${n}`)), at('namespaces/shop')];
+  const { accidents } = await summarise([
+    put(0, 'namespaces/shop', terminating('shop')),
+    [1, 'deleted', keys],
+  ]);
+
+  expect(accidents.flatMap(({ underWay }) => underWay)).toEqual([]);
+});
+
 test('no command has a name that a shell would cut at a zero byte', async () => {
   const { accidents, listed } = await summarise([gone(0, 'clusterroles/a\0x')]);
   const proposed = [
