@@ -9,8 +9,14 @@ import { decodeText } from '../../text/decoded-text.ts';
 const FILE_BYTES_MAX = 1024 ** 2;
 /** The time for reading a pipe, as in `--config <(jq …)`. */
 const PIPE_MS_MAX = 30_000;
+/** The time for a writer that fills a named pipe again and again, as with credentials that expire. */
+const REFILL_MS_MAX = 1000;
 
 const openPipes = new Set<Socket>();
+/** By path. Two readers at once would each get a part. */
+const pipeReadings = new Map<string, Promise<Uint8Array>>();
+/** By path. A pipe gives its content once, but a key or a token is read whenever it is needed. */
+const pipeContents = new Map<string, Uint8Array>();
 
 /** Reads a user's text file. Rejects with an {@link OperatorError}, a `TextError` or a system error. */
 export async function readTextFile(path: string, signal?: AbortSignal): Promise<string> {
@@ -60,13 +66,37 @@ export async function readSmallStream(stream: AsyncIterable<Buffer>, name: strin
 }
 
 async function readPipe(fd: number, path: string, signal: AbortSignal | undefined): Promise<Uint8Array> {
+  const running = pipeReadings.get(path);
+  if (running !== undefined) {
+    await promisify(close)(fd);
+    return await running;
+  }
+
+  const reading = readNewestContent(fd, path, signal).finally(() => pipeReadings.delete(path));
+  pipeReadings.set(path, reading);
+
+  const content = await reading;
+  pipeContents.set(path, content);
+  return content;
+}
+
+async function readNewestContent(fd: number, path: string, signal?: AbortSignal): Promise<Uint8Array> {
+  const last = pipeContents.get(path);
+  if (last === undefined) return await drainPipe(fd, path, PIPE_MS_MAX, signal);
+
+  const next = await drainPipe(fd, path, REFILL_MS_MAX, signal).catch(() => last);
+  signal?.throwIfAborted();
+  return next.length === 0 ? last : next;
+}
+
+async function drainPipe(fd: number, path: string, msMax: number, signal?: AbortSignal): Promise<Uint8Array> {
   const pipe = new Socket({ fd, writable: false });
   if (signal !== undefined) addAbortSignal(signal, pipe);
 
   const timer = setTimeout(() => {
-    const message = `${path} is a pipe that was not written and closed within ${PIPE_MS_MAX / 1000} s`;
+    const message = `${path} is a pipe that was not written and closed within ${msMax / 1000} s`;
     pipe.destroy(new OperatorError(message, { hint: 'Use a file.', exitCode: 2 }));
-  }, PIPE_MS_MAX);
+  }, msMax);
 
   openPipes.add(pipe);
   try {

@@ -27,6 +27,32 @@ describe('a file passed as an option', () => {
     expect(await written).toEqual([0, null]);
   });
 
+  it('keeps its content if it is a pipe that is written once, also for two readers at a time', async () => {
+    const pipe = createPipe('once');
+    const readings = Promise.all([readTextFile(pipe), readTextFile(pipe)]);
+    spawn('sh', ['-c', 'printf key > "$0"', pipe]);
+
+    expect(await readings).toEqual(['key', 'key']);
+    expect(await readTextFile(pipe)).toBe('key');
+  });
+
+  it('keeps its content if it is a pipe of the shell', () => {
+    const module = new URL('../../../src/runtime/machine/text-file.ts', import.meta.url);
+    const script = `const { readTextFile: read } = await import('${module}');
+      process.stdout.write((await read('/dev/stdin')) + (await read('/dev/stdin')));`;
+
+    const words = ['-c', 'printf key | "$0" --input-type=module --eval "$1"', process.execPath, script];
+    expect(execFileSync('sh', words, { encoding: 'utf8' })).toBe('keykey');
+  });
+
+  it('has the new content if it is a pipe that is written again', async () => {
+    const pipe = createPipe('renewed');
+    for (const content of ['old', 'new']) {
+      spawn('sh', ['-c', 'printf "$1" > "$0"', pipe, content]);
+      await expect.poll(() => readTextFile(pipe), { timeout: 20_000 }).toBe(content);
+    }
+  });
+
   it('blocks no thread while it is a pipe without a writer, and stops being read on abort', async () => {
     const stop = new AbortController();
     // Node.js has four threads for files.
