@@ -153,6 +153,22 @@ describe.for(Object.entries(LINES))('%s', ([path, rest]) => {
     expect(said).toContain('ETCD_MESOS_ARCHIVE_KEY_FILE is not used');
   });
 
+  test('gives another server than the directory’s no credentials that are in a variable', async (context) => {
+    const settings = {
+      key: { archive: OURS, 'archive-s3-endpoint': 's3.example' },
+      variable: { 'archive-s3-credentials-file': '/credentials' },
+    };
+
+    expect((await resolve(context, line, settings)).options['s3CredentialsFile']).toBe('/credentials');
+
+    const { options, said } = await resolve(context, line, {
+      ...settings,
+      flag: { 's3-endpoint': 'other.example' },
+    });
+    expect(JSON.stringify(options)).not.toContain('/credentials');
+    expect(said).toContain('ETCD_MESOS_ARCHIVE_S3_CREDENTIALS_FILE is not used');
+  });
+
   test('is not led to another server in silence, and never with the directory’s credentials', async (context) => {
     const key = { archive: OURS, 'archive-s3-credentials-file': '/credentials' };
     const settings = { key, variable: { 'archive-s3-endpoint': 'other.example' } };
@@ -186,6 +202,16 @@ test('the target of a copy gets the variables of the second location, and no cre
   };
   const { options } = await resolve(context, `backup copy ${OURS} ${OTHER}`, { variable });
   expect([options['toKeyFile'], options['toS3CredentialsFile']]).toEqual(['/new', undefined]);
+});
+
+test('a copy gets a variable’s key in place of the directory’s only if a variable names the target', async (context) => {
+  const line = `backup copy ${OURS} ${OTHER}`;
+  const key = { archive: OURS, 'archive-key-file': '/key' };
+  const variable = { 'archive-copy-key-file': '/stray' };
+  await expect(resolve(context, line, { key, variable })).rejects.toThrow('ETCD_MESOS_ARCHIVE_COPY_KEY_FILE');
+
+  const { options } = await resolve(context, line, { key, variable: { ...variable, 'archive-copy': OTHER } });
+  expect(options['toKeyFile']).toBe('/stray');
 });
 
 test.for(['archive', 'scheduler'])(

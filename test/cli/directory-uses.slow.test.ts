@@ -211,6 +211,8 @@ describe('the environment', () => {
     ['proxy', 'FRAMEWORK_NAME', 'theirs'],
     ['scheduler', 'FRAMEWORK_NAME', 'theirs'],
     ['scheduler', 'MASTER', '127.0.0.1:9'],
+    ['scheduler', 'ARCHIVE_COPY_S3_ENDPOINT', 'http://127.0.0.1:9'],
+    ['scheduler', 'ARCHIVE_KEY_FILE', '/other/key'],
   ] as const)('stops %s if its %s contradicts a typed --config', async ([line, name, value]) => {
     vi.stubEnv(`ETCD_MESOS_${name}`, value);
     await expect(parsed(line)).rejects.toThrow(REFUSAL);
@@ -227,6 +229,24 @@ describe('the environment', () => {
       const { code, stderr } = await runCli(['backup', 'follow', '--config', config], variable);
       expect([code, stderr]).toEqual([2, expect.stringMatching(REFUSAL)]);
     }
+  });
+
+  test.for([
+    ['ETCD_MESOS_ARCHIVE_S3_ENDPOINT', 'http://127.0.0.1:6'],
+    ['ETCD_MESOS_ARCHIVE_KEY_FILE', 'none'],
+  ] as const)('stops a follower whose backups %s would send elsewhere, or expose', async ([name, value]) => {
+    const config = mkdtempSync(join(root, 'follower-'));
+    const options = {
+      endpoints: 'http://127.0.0.1:4',
+      archive: 's3://bucket/etcd',
+      'archive-s3-endpoint': 'http://127.0.0.1:5',
+      'archive-key-file': 'archive.key',
+    };
+    writeFileSync(join(config, 'follower.json'), JSON.stringify(options));
+
+    const { code, stderr } = await runCli(['backup', 'follow', '--config', config], { [name]: value });
+    expect([code, stderr]).toEqual([2, expect.stringMatching(REFUSAL)]);
+    expect(stderr).toContain(`${value} from the environment`);
   });
 
   test('stops a proxy with another source than its file’s, but supplies one that the file lacks', async () => {

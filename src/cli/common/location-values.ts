@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import {
   accessTo,
   etcdAccessOf,
+  OWN_PLACES,
   ownPlacesAt,
   readLocationsFor,
 } from '../../install/setup/command-defaults.ts';
@@ -17,6 +18,7 @@ import {
   type PlaceValues,
   placeValuesOf,
   prefixed,
+  SERVER_OPTIONS,
 } from '../../protocol/stores/place-options.ts';
 import { schemeOf } from '../../protocol/stores/store-kinds.ts';
 import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
@@ -75,16 +77,20 @@ export async function takeTwoLocations(command: Command, directory: string | und
   ];
 
   if (command.getOptionValue('decrypt')) command.setOptionValueWithSource('toKeyFile', undefined, 'default');
-  if (stored !== null) await offerServer(command, to, stored);
-  return overrides;
+  const target = { ...placeValuesOf(command.opts(), 'to'), archive: to };
+  if (stored === null || (await ownPlacesAt(target, stored)).length > 0) return overrides;
+
+  if (target.s3Endpoint === undefined) offerServer(command, to, stored);
+
+  // A copy gets the directory's key, which its owner has kept, unless the environment names the target too.
+  const isNamed = ['archive', 'archive-copy'].some((name) => process.env[variableOf(name)] === to);
+  return isNamed ? overrides : [...overrides, ...overridesIn(command, { toKeyFile: stored.archiveKeyFile })];
 }
 
 /** A new bucket is on the cluster's own server, unless another is named. Its credentials may be for one bucket only. */
-async function offerServer(command: Command, to: string, stored: LocationOptions): Promise<void> {
-  const target = { ...placeValuesOf(command.opts(), 'to'), archive: to };
-  const own = (['archive', 'archiveCopy'] as const).find((place) => schemeOf(stored[place]) === schemeOf(to));
-  if (own === undefined || target.s3Endpoint !== undefined || (await ownPlacesAt(target, stored)).length > 0)
-    return;
+function offerServer(command: Command, to: string, stored: LocationOptions): void {
+  const own = OWN_PLACES.find((place) => schemeOf(stored[place]) === schemeOf(to));
+  if (own === undefined) return;
 
   const values = placeValuesOf(stored, own);
   for (const { key } of PLACE_OPTIONS.filter(({ isInherited }) => !isInherited))
@@ -133,7 +139,7 @@ async function offerAccess(
   return overridesIn(command, named({ ...configured, ...meant }));
 }
 
-/** Variables that name no location are about the directory's, and those that name no server about the typed one. */
+/** Variables that name no location are about the directory's, on its server. Any other is on the typed server. */
 function readLocationVariables(typed: ArchiveLocation, stored: LocationOptions | null): LocationOptions {
   const { allEntries } = readOptionTable(SCHEDULER_TABLE, { argv: [], environment: process.env, file: null });
   const variables = withDeclined(
@@ -141,10 +147,11 @@ function readLocationVariables(typed: ArchiveLocation, stored: LocationOptions |
   );
 
   const own = variables['archive'] == null ? stored : null;
-  const servers = PLACE_OPTIONS.filter(({ namesServer }) => namesServer).flatMap(({ key }) => [
-    [prefixed('archive', key), typed[key]],
-    [prefixed('archiveCopy', key), typed[key]],
-  ]);
+  const servers = OWN_PLACES.flatMap((place) => {
+    const isStored = variables[place] == null && own?.[place] != null;
+    const values = isStored ? placeValuesOf(own, place) : typed;
+    return SERVER_OPTIONS.map(({ key }) => [prefixed(place, key), values[key]]);
+  });
   return {
     ...Object.fromEntries(servers),
     ...variables,

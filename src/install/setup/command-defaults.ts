@@ -6,6 +6,7 @@ import { withDeadline } from '../../base/deadline.ts';
 import { withTls } from '../../base/http-address.ts';
 import type { Clock } from '../../base/ports.ts';
 import { urlOf } from '../../protocol/launch.ts';
+import { NONE } from '../../protocol/options/declined.ts';
 import {
   ADMIN_TOKEN_FILE,
   isValues,
@@ -26,7 +27,13 @@ import {
   optionSpec,
   type SchedulerOptions,
 } from '../../protocol/options/options.ts';
-import { PLACE_OPTIONS, type PlacePrefix, type PlaceValues } from '../../protocol/stores/place-options.ts';
+import {
+  PLACE_OPTIONS,
+  type PlacePrefix,
+  type PlaceValues,
+  prefixed,
+  SERVER_OPTIONS,
+} from '../../protocol/stores/place-options.ts';
 import { isPath, schemeOf } from '../../protocol/stores/store-kinds.ts';
 import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
 import { type LocationOptions, placeOf, policyOf } from '../../runtime/archive/scheduler-places.ts';
@@ -108,7 +115,7 @@ export async function accessTo(location: ArchiveLocation, options: LocationOptio
   return own === undefined ? {} : placeOf(location.archive, options, own);
 }
 
-const OWN_PLACES: readonly PlacePrefix[] = ['archive', 'archiveCopy'];
+export const OWN_PLACES: readonly PlacePrefix[] = ['archive', 'archiveCopy'];
 
 /** Returns both if their buckets have one name, and the location names no server. */
 export async function ownPlacesAt(
@@ -177,43 +184,59 @@ export async function configuredRetention(
   return { policies, isComplete: own.length > 0 };
 }
 
-const NAMING: readonly OptionKey[] = ['frameworkName', 'masterUrls', 'zkState', 'stateDir', ...OWN_PLACES];
+const NAMING: readonly OptionKey[] = ['frameworkName', 'masterUrls', 'zkState', 'stateDir'];
 
 /** Returns the scheduler's flags, with their values, by which the environment names another cluster than `--config`. */
 export async function overriddenOptions(inputs: Omit<OptionInputs, 'file'>): Promise<readonly string[]> {
   const file = await readConfigFile(inputs);
-  const valuesWith = (environment: OptionInputs['environment']): Values =>
-    valuesOf({
-      frameworkName: OPTIONS.frameworkName.initial,
-      ...givenOptions({ ...inputs, environment, file }),
-    });
+  const valuesWith = (environment: OptionInputs['environment']): Values => {
+    const given = givenOptions({ ...inputs, environment, file });
+    const values = valuesOf({ frameworkName: OPTIONS.frameworkName.initial, ...given });
+    const names = NAMING.map((key) => optionSpec(key).name);
+    return { ...Object.fromEntries(names.map((name) => [name, values[name]])), ...namingOfPlaces(given) };
+  };
 
-  const names = NAMING.map((key) => optionSpec(key).name);
-  return flagsThatDiffer(names, valuesWith({}), valuesWith(inputs.environment));
+  return flagsThatDiffer(valuesWith({}), valuesWith(inputs.environment));
 }
 
 /** The same for a follower. */
 export async function overriddenFollowOptions(
   directory: string,
-  { endpoints, archive, archiveCopy }: FollowOptions,
+  used: FollowOptions,
   typed: readonly string[],
 ): Promise<readonly string[]> {
-  const stored = await readStoredFollowOptions(directory);
-  const configured = {
-    endpoints: stored.endpoints,
-    archive: stored.archive,
-    'archive-copy': stored.archiveCopy,
-  };
+  const namingOf = (options: LocationOptions & { readonly endpoints: unknown }): Values => ({
+    endpoints: options.endpoints,
+    ...namingOfPlaces(options),
+  });
 
-  const open = Object.keys(configured).filter((name) => !typed.some((flag) => flag.startsWith(`--${name}=`)));
-  return flagsThatDiffer(open, configured, { endpoints, archive, 'archive-copy': archiveCopy });
+  const configured = Object.entries(namingOf(await readStoredFollowOptions(directory)));
+  const open = configured.filter(([name]) => !typed.some((flag) => flag.startsWith(`--${name}=`)));
+  return flagsThatDiffer(Object.fromEntries(open), namingOf(used));
+}
+
+/** The options that say where the backups go, and who can read them. A bucket without a server is at the usual one. */
+function namingOfPlaces(options: Partial<Record<OptionKey, unknown>>): Values {
+  const entries = OWN_PLACES.flatMap((place) => {
+    const location = options[place];
+    const scheme = typeof location === 'string' ? schemeOf(location) : undefined;
+    const servers = SERVER_OPTIONS.filter((row) => row.scheme === scheme);
+
+    return [
+      ...[place, prefixed(place, 'keyFile')].map((key) => [optionSpec(key).name, options[key]]),
+      ...servers
+        .map(({ key }) => prefixed(place, key))
+        .map((key) => [optionSpec(key).name, options[key] ?? '']),
+    ];
+  });
+  return Object.fromEntries(entries);
 }
 
 /** What the directory leaves open, the environment may supply. */
-function flagsThatDiffer(names: readonly string[], configured: Values, used: Values): readonly string[] {
-  return names
-    .filter((name) => configured[name] != null && !isSame(used[name], configured[name]))
-    .map((name) => `--${name} ${used[name]}`);
+function flagsThatDiffer(configured: Values, used: Values): readonly string[] {
+  return Object.keys(configured)
+    .filter((name) => configured[name] != null && !isSame(used[name] ?? '', configured[name]))
+    .map((name) => `--${name} ${used[name] ?? NONE}`);
 }
 
 export function localUrlOf({ listen, port, tls }: Pick<SchedulerOptions, 'listen' | 'port' | 'tls'>): string {

@@ -48,6 +48,8 @@ export const PUBLIC_PLACE_OPTIONS: typeof PLACE_OPTIONS = PLACE_OPTIONS.filter(
   (row) => row.isPublic === true,
 );
 
+export const SERVER_OPTIONS: typeof PLACE_OPTIONS = PLACE_OPTIONS.filter((row) => row.namesServer === true);
+
 /** How each place's options begin among the scheduler's: as keys, and as flags. */
 export const PLACE_PREFIXES = { archive: 'archive-', archiveCopy: 'archive-copy-' } as const;
 export type PlacePrefix = keyof typeof PLACE_PREFIXES;
