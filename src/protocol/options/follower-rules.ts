@@ -3,7 +3,7 @@ import { capabilitiesAt } from '../stores/store-kinds.ts';
 import { placeRules } from './archive-rules.ts';
 import { type Declined, withDeclined } from './declined.ts';
 import { FOLLOWER_TABLE, type FollowOptions } from './follower-options.ts';
-import { anchorPaths, type OptionFile } from './option-file.ts';
+import { anchorPaths, type OptionFile, withoutNulls } from './option-file.ts';
 import { collectValues, type OptionInputs, readOptionTable } from './option-reader.ts';
 import { contradiction, type OptionProblem } from './option-reading.ts';
 import { apiKeyRule } from './option-rules.ts';
@@ -53,12 +53,12 @@ export function resolveFollowOptions(inputs: OptionInputs, defaultStateDir: stri
   return { options, warnings: findings.warnings.map(String), doubts: findings.doubts };
 }
 
-/** Throws an `OptionsError` for a bad value, but for no missing one. */
+/** Throws an `OptionsError` for a bad value, but for no missing one or `null`, so that a saved directory restores. */
 export function resolveStoredFollowOptions(file: OptionFile, defaultStateDir: string): StoredFollowOptions {
   const { entries, findings } = readOptionTable(FOLLOWER_TABLE, {
     argv: [],
     environment: {},
-    file: anchorPaths(FOLLOWER_TABLE, file),
+    file: anchorPaths(FOLLOWER_TABLE, withoutNulls(file)),
   });
   throwIfAny(findings.problems);
 

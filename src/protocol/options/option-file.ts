@@ -48,7 +48,10 @@ export function readOptionFile<Key extends string>(
         code: 'bad-value',
         where,
         message: `${where} must be ${name === '' ? 'a JSON object' : 'a string, a number, true or false'}, not ${excerpt(JSON.stringify(value))}`,
-        hint: 'The file must contain a JSON object with option names as keys, such as {"archive": "/srv/backups"}.',
+        hint:
+          name !== '' && value === null
+            ? 'Remove the key, or give it a value.'
+            : 'The file must contain a JSON object with option names as keys, such as {"archive": "/srv/backups"}.',
       });
       continue;
     }
@@ -73,6 +76,13 @@ export function anchorPaths(table: OptionTable, file: OptionFile): OptionFile {
     if (value !== null && isPath(value)) content[name] = path.resolve(path.dirname(file.name), value);
   }
   return { ...file, content };
+}
+
+export function withoutNulls(file: OptionFile): OptionFile {
+  if (!isValues(file.content)) return file;
+
+  const entries = Object.entries(file.content).filter(([, value]) => value !== null);
+  return { ...file, content: Object.fromEntries(entries) };
 }
 
 const isValues = (content: unknown): content is Readonly<Record<string, unknown>> =>

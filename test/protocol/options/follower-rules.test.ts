@@ -80,3 +80,16 @@ test.for<Partial<OptionInputs>>([
   const { warnings } = resolveFollowOptions({ argv: [], environment: {}, file, ...inputs }, '/state');
   expect(warnings).toEqual([expect.stringContaining('has no effect: every backup location is written in')]);
 });
+
+test('a saved file with null opens for the commands, and tells a follower what to do', () => {
+  const content = { endpoints: 'http://127.0.0.1:1', archive: '/archive', 'archive-copy': null };
+  const file = { name: '/etc/follower.json', content };
+  expect(resolveStoredFollowOptions(file, '/state')).toMatchObject({
+    archive: '/archive',
+    archiveCopy: null,
+  });
+
+  expect(() => resolveFollowOptions({ argv: [], environment: {}, file }, '/state')).toThrow(
+    expect.objectContaining({ hint: expect.stringContaining('Remove the key') }),
+  );
+});
