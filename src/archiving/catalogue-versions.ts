@@ -4,11 +4,19 @@ import { createWorkQueue } from '../base/work-queue.ts';
 /** A location that is dropped and comes back is still known. */
 const LOCATIONS_MAX = 4;
 
+const versionsSchema = z.object({
+  version: z.number().int().min(0),
+  /** The version when the location was last found empty or older. A missing mount still has that catalogue. */
+  displaced: z.number().int().optional(),
+});
+export type Versions = z.infer<typeof versionsSchema>;
+
 export const knownVersionsSchema = z
-  .array(z.object({ archiveId: z.string(), location: z.string(), version: z.number().int().min(0) }))
+  .array(versionsSchema.extend({ archiveId: z.string(), location: z.string() }))
   .readonly();
 export type KnownVersions = z.infer<typeof knownVersionsSchema>;
 type Known = KnownVersions[number];
+type Place = Omit<Known, keyof Versions>;
 
 /** A part of the service's own state. An empty or older location has lost its catalogue too, so it cannot tell. */
 export interface VersionStore {
@@ -26,11 +34,11 @@ export class CatalogueVersions {
     this.#store = store;
   }
 
-  /** Returns 0 for a new location. Rejects if the state cannot be read. */
-  async of(place: Omit<Known, 'version'>): Promise<number> {
+  /** Returns version 0 for a new location. Rejects if the state cannot be read. */
+  async of(place: Place): Promise<Versions> {
     const known = this.#known ?? (await this.#store.load());
     this.#known ??= known;
-    return this.#known.find((one) => isSame(one, place))?.version ?? 0;
+    return this.#known.find((one) => isSame(one, place)) ?? { version: 0 };
   }
 
   /** Call {@link of} first. If this rejects, the version is known until the service stops. */
@@ -43,6 +51,6 @@ export class CatalogueVersions {
   }
 }
 
-function isSame(one: Known, other: Omit<Known, 'version'>): boolean {
+function isSame(one: Known, other: Place): boolean {
   return one.archiveId === other.archiveId && one.location === other.location;
 }

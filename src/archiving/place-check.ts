@@ -26,6 +26,7 @@ import { paced } from '../backup/upkeep/pace.ts';
 import { type ArchiveSurvey, type EpochSurvey, surveyObjects } from '../backup/upkeep/survey.ts';
 import { describeError } from '../base/errors.ts';
 import { isThinning } from '../protocol/options/thinning.ts';
+import type { Versions } from './catalogue-versions.ts';
 import type { Shared } from './shared.ts';
 
 /** What the place's writer had reported as stored when a check began. */
@@ -47,8 +48,8 @@ interface Opened {
   readonly stored: StoredCatalogue;
   /** Without the entries that are known to be outdated. */
   readonly catalogue: Catalogue;
-  /** The version that the service remembers, or `null` if its state cannot be read. */
-  readonly remembered: number | null;
+  /** What the service is to remember, or `null` if its state cannot be read. */
+  readonly remembered: Versions | null;
   /** The loss that a lower version shows. */
   readonly setback: readonly FoundLoss[];
 }
@@ -61,6 +62,7 @@ const CHECK_MOUNT = 'If it is a mount point, check that it is mounted';
 export class PlaceCheck {
   readonly #shared: Pick<Shared, 'versions' | 'pace' | 'clock' | 'log'>;
   readonly #location: string;
+  readonly #isCopy: boolean;
   /** As the last check has left it, even if the place has not taken it. */
   #catalogue = EMPTY_CATALOGUE;
   #isSaved = true;
@@ -71,9 +73,14 @@ export class PlaceCheck {
   #turn = 0;
   #suspected: readonly string[] = [];
 
-  constructor(shared: Pick<Shared, 'versions' | 'pace' | 'clock' | 'log'>, location: string) {
+  constructor(
+    shared: Pick<Shared, 'versions' | 'pace' | 'clock' | 'log'>,
+    location: string,
+    isCopy: boolean,
+  ) {
     this.#shared = shared;
     this.#location = location;
+    this.#isCopy = isCopy;
   }
 
   get losses(): readonly Loss[] {
@@ -139,7 +146,7 @@ export class PlaceCheck {
     const { versions, clock, log } = this.#shared;
 
     // First, because another check may raise both meanwhile.
-    const remembered = await versions
+    const known = await versions
       .of({ archiveId: archive.id, location: this.#location })
       .catch((error: unknown) => {
         log.warn('cannot read the version of a catalogue from the state', { problem: describeError(error) });
@@ -148,19 +155,26 @@ export class PlaceCheck {
     const stored = await readCatalogue(archive, signal);
 
     const isHidden = stored.damage !== null && isUnread(stored.damage);
-    const isOlder = !isHidden && stored.catalogue.version < (remembered ?? 0);
+    const isOlder = !isHidden && known !== null && stored.catalogue.version < known.version;
+    // A copy that is mounted again has lost nothing, and gets what it has missed from the first location.
+    const isBack = isOlder && this.#isCopy && wasDisplaced(stored, known);
+    const hasGoneBack = isOlder && !isBack;
+    const remembered = isOlder
+      ? { version: known.version, displaced: isBack ? undefined : known.version }
+      : known;
+
     const problem = `at ${new Date(clock.wallMs()).toISOString()}, ${describeSetback(stored)}`;
     const setback = { object: CATALOGUE_PREFIX, problem, epoch, revision: String(revision), lasts: true };
 
     // The losses that were known went back with the place, or never got there.
     const own = isOlder ? withoutOutdated(stored.catalogue) : stored.catalogue;
-    const carried = isOlder || !this.#isSaved ? this.losses : [];
+    const carried = hasGoneBack || (!isBack && !this.#isSaved) ? this.losses : [];
     const losses = [
       ...own.losses.filter(({ object }) => carried.every((one) => one.object !== object)),
       ...carried,
     ];
 
-    return { stored, remembered, catalogue: { ...own, losses }, setback: isOlder ? [setback] : [] };
+    return { stored, remembered, catalogue: { ...own, losses }, setback: hasGoneBack ? [setback] : [] };
   }
 
   async #survey(
@@ -229,7 +243,7 @@ export class PlaceCheck {
   async #save(archive: Archive, opened: Opened, next: Catalogue, signal: AbortSignal): Promise<boolean> {
     const { versions, log } = this.#shared;
     const { stored, remembered } = opened;
-    const version = Math.max(next.version, remembered ?? 0) + 1;
+    const version = Math.max(next.version, remembered?.version ?? 0) + 1;
 
     let isSaved = stored.number === this.#written && isCurrent(stored, next);
     try {
@@ -240,7 +254,12 @@ export class PlaceCheck {
 
         // Without conditional writes, another writer's file may still replace this one.
         const certain = archive.store.capabilities.isConditional ? version : version - 1;
-        await versions.note({ archiveId: archive.id, location: this.#location, version: certain });
+        await versions.note({
+          archiveId: archive.id,
+          location: this.#location,
+          version: certain,
+          displaced: remembered.displaced,
+        });
       }
     } catch (error) {
       signal.throwIfAborted();
@@ -256,6 +275,11 @@ export class PlaceCheck {
     const due = fulls.length === 0 ? [] : fulls.slice(-1 - (this.#turn % fulls.length)).slice(0, 1);
     return [...losses.slice(-HOLES_LISTED_MAX), ...due].map(({ revision }) => BigInt(revision));
   }
+}
+
+/** Without conditional writes, the service has remembered the version before the one that it wrote. */
+function wasDisplaced({ number, catalogue }: StoredCatalogue, { displaced }: Versions): boolean {
+  return number > 0 && displaced !== undefined && [displaced, displaced + 1].includes(catalogue.version);
 }
 
 function describeSetback({ number, damage }: StoredCatalogue): string {

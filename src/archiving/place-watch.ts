@@ -18,7 +18,9 @@ export type ArchiveWindow = { readonly atMs: number } & (
 );
 
 export interface WatchedPlace extends Pick<KeptPlace, 'progress'> {
-  readonly place: Pick<KeptPlace['place'], 'open'> & { readonly access: { readonly location: string } };
+  readonly place: Pick<KeptPlace['place'], 'name' | 'open'> & {
+    readonly access: { readonly location: string };
+  };
   readonly shared: Pick<Shared, 'passes' | 'versions' | 'pace' | 'clock' | 'log' | 'ended'>;
 }
 
@@ -79,7 +81,7 @@ export class PlaceWatch {
 
   constructor(kept: WatchedPlace) {
     this.#kept = kept;
-    this.#check = new PlaceCheck(kept.shared, kept.place.access.location);
+    this.#check = new PlaceCheck(kept.shared, kept.place.access.location, kept.place.name === 'copy');
     this.#bornAtMs = kept.shared.clock.monotonicMs();
   }
 

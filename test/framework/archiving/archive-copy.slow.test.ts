@@ -192,6 +192,45 @@ test('a copy that is not mounted at a restart is filled with a warning, which ou
   }
 });
 
+test.for(['while it runs', 'at a restart'])(
+  'the warning about a copy that was not mounted ends once it is mounted again %s',
+  async (when) => {
+    const { clock, member, second, kept, access, begin, copied, until } = setUp();
+    await copied();
+    await until(() => kept.archiving.view().copy?.lastSurvey?.reachesPresent === true);
+
+    let last = kept;
+    const copy = () => last.archiving.view().copy;
+    const mount = async (objects: ReadonlyMap<string, Buffer>, restarts: boolean) => {
+      if (restarts) {
+        last.stop.abort();
+        await clock.during(last.done);
+      }
+      const hidden = new Map(second.objects);
+      second.objects.clear();
+      for (const [key, bytes] of objects) second.objects.set(key, bytes);
+      if (restarts) last = begin({ ...last.record, generation: last.record.generation + 1 }, access);
+
+      const mountedAtMs = clock.wallMs();
+      member.write(3);
+      await until(() => copy()?.copiedRevision === String(member.revision));
+      await until(
+        () => (copy()?.lastSurvey?.atMs ?? 0) > mountedAtMs && copy()?.lastSurvey?.reachesPresent === true,
+      );
+      return hidden;
+    };
+
+    let bare = new Map<string, Buffer>();
+    for (const problem of ['it was empty', 'it had gone back']) {
+      const mounted = await mount(bare, true);
+      expect(copy()?.lastSurvey?.damage).toEqual([expect.stringContaining(problem)]);
+
+      bare = await mount(mounted, when === 'at a restart');
+      expect(copy()?.lastSurvey?.damage).toEqual([]);
+    }
+  },
+);
+
 test('a place that holds another archive is refused, and an emptied one is filled again', async () => {
   const { second, view, until, copied, codes } = setUp();
   await sampleArchive(second, 'another');

@@ -46,7 +46,7 @@ function startService(place: Place & { readonly head: number; readonly fulls: re
     };
     const versions = new CatalogueVersions(state);
     return new PlaceWatch({
-      place: { open, access: { location: 'there' } },
+      place: { name: 'archive', open, access: { location: 'there' } },
       progress: () => ({
         ...sampleView({ archivedRevision: String(service.head) }),
         lastFull: { name: service.full },

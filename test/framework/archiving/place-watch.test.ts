@@ -40,7 +40,7 @@ function startWorld(takesMs: number, outcome: 'fails' | 'succeeds') {
     ended: new AbortController().signal,
   };
   const watch = new PlaceWatch({
-    place: { open, access: { location: 'there' } },
+    place: { name: 'archive', open, access: { location: 'there' } },
     progress: () => world.view,
     shared,
   });
