@@ -92,6 +92,31 @@ test('an export of several namespaces keeps them apart', async (context) => {
   expect((await get('--namespace one --export')).stdout).not.toContain('namespace');
 });
 
+test('an export has the service accounts first, and no record that leads Helm to the original', async (context) => {
+  const object = (kind: string, name: string, metadata: object = {}): string =>
+    JSON.stringify({ apiVersion: 'v1', kind, metadata: { name, namespace: 'shop', ...metadata } });
+  const record = 'sh.helm.release.v1.web.v1';
+  const { get } = await snapshotOf(context, {
+    'configmaps/shop/owned': object('ConfigMap', 'owned', { ownerReferences: [{ uid: '1' }] }),
+    [`secrets/shop/${record}`]: object('Secret', record, { labels: { owner: 'helm' } }),
+    'secrets/shop/token': object('Secret', 'token'),
+    'serviceaccounts/shop/bot': object('ServiceAccount', 'bot'),
+  });
+
+  const { stdout, stderr } = await get('-n shop --export');
+  expect(parse(stdout)).toMatchObject({
+    items: [{ kind: 'ServiceAccount' }, { metadata: { name: 'token' } }],
+  });
+  expect(stderr).toContain('--take-ownership');
+
+  expect((await get(`secret/${record} -n shop --export`)).stdout).toContain('namespace: shop');
+  expect(parse((await get('cm/shop/owned --export')).stdout)).toEqual({
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
+    metadata: { name: 'owned' },
+  });
+});
+
 test('a mistaken encryption configuration is refused, and not quoted', async (context) => {
   const { get, directory } = await snapshotOf(context, { 'secrets/shop/db': stored('Secret', 'db') });
   const file = join(directory, 'keys.yaml');

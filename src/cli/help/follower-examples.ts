@@ -52,7 +52,16 @@ To bring back what was deleted, see backup undo --help.`,
 
   log: () => `
 Example: find a deletion, and get the command that undoes it:
-  ${SUMMARY_HELP}`,
+  ${SUMMARY_HELP}
+
+Or find what has changed the Deployment web, and which program did it:
+  etcd-mesos backup log --edits deployment/web -n shop --from '1d ago' \\
+    --values --config ${DIRECTORY}`,
+
+  get: () => `
+Example: show the Deployment web of the namespace shop as it was yesterday:
+  etcd-mesos backup get deployment/web -n shop --at '1d ago' -o yaml \\
+    --config ${DIRECTORY}`,
 
   undo: () => `
 Example: bring back the ConfigMap flags of the namespace shop, as it was when it

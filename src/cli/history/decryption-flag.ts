@@ -3,6 +3,9 @@ import type { Decryption } from '../../undo/kubernetes/decryption.ts';
 import { parsePath } from '../common/option-values.ts';
 import type { HistoryFlags } from './history-flags.ts';
 
+export const DECRYPTION_ADVICE =
+  'To decrypt, add --encryption-provider-config with the file that kube-apiserver has there, or with the encryption.key of our package.';
+
 export function decryptionOption(): Option {
   const about =
     'kube-apiserver’s file of that name, or our package’s encryption.key, to read encrypted objects';

@@ -1,13 +1,14 @@
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
+import type { Entry } from '../../undo/history/entry.ts';
 import type { GivenScope } from '../../undo/history/history.ts';
 import { decodeObject } from '../../undo/kubernetes/decode.ts';
 import type { Decryption } from '../../undo/kubernetes/decryption.ts';
 import { type JsonObject, objectsAt } from '../../undo/kubernetes/exact-json.ts';
-import { isMadeByCluster, removeAssigned } from '../../undo/kubernetes/export.ts';
+import { comesFirst, isHelmRecord, isMadeByCluster, removeAssigned } from '../../undo/kubernetes/export.ts';
 import { objectKeyOf } from '../../undo/kubernetes/keys.ts';
 import { keyText } from '../../undo/kubernetes/names.ts';
-import { readDecryption } from './decryption-flag.ts';
+import { DECRYPTION_ADVICE, readDecryption } from './decryption-flag.ts';
 import type { GetFlags, ObjectFlags, ObjectFormatName } from './history-flags.ts';
 import { OBJECT_FORMAT, type ObjectFormat } from './object-formats.ts';
 import { remarkOnAbsent, type SelectedKeys, withSelectedKeys } from './selected-keys.ts';
@@ -31,7 +32,8 @@ export async function printObjects(
     const namesOne = scope.kind === 'key' || (scope.kind === 'object' && scope.names.length === 1);
     const print = namesOne && keys.count <= 1 ? singleIn : listIn;
 
-    const objects = shown(decoded(selected, decryption), flags);
+    const entries = flags.export === true ? inOrderOfApplying(selected) : keys;
+    const objects = shown(decoded(entries, selected, decryption), flags);
     await printAll(print(OBJECT_FORMAT[name], flags.export === true ? exported(objects, selected) : objects));
 
     if (scope.kind !== 'object' && keys.count === 0) remark(`Nothing matches at ${point}.`);
@@ -39,8 +41,19 @@ export async function printObjects(
   });
 }
 
+async function* inOrderOfApplying({ keys, etcdPrefixes }: SelectedKeys): AsyncGenerator<Entry> {
+  const isFirst = ({ key }: Entry): boolean => {
+    const object = objectKeyOf(key, etcdPrefixes);
+    return object !== null && comesFirst(object);
+  };
+
+  for await (const entry of keys) if (isFirst(entry)) yield entry;
+  for await (const entry of keys) if (!isFirst(entry)) yield entry;
+}
+
 async function* decoded(
-  { keys, scope, etcdPrefixes }: SelectedKeys,
+  entries: AsyncIterable<Entry>,
+  { scope, etcdPrefixes }: SelectedKeys,
   decryption: Decryption | null,
 ): AsyncGenerator<JsonObject> {
   let problems = 0;
@@ -55,7 +68,7 @@ async function* decoded(
     if (problems <= NAMED_MAX) remark(`${name} ${printable(problem)}.`);
   };
 
-  for await (const entry of keys) {
+  for await (const entry of entries) {
     const result = decodeObject(entry, decryption);
     if ('problem' in result) {
       report(entry.key, `is left out, because it ${result.problem}`);
@@ -72,10 +85,7 @@ async function* decoded(
 
   if (problems > NAMED_MAX)
     remark(`Also left out or incomplete: ${countOf(problems - NAMED_MAX, 'further key')}.`);
-  if (needsKeys)
-    remark(
-      'To decrypt, add --encryption-provider-config with the file that kube-apiserver has there, or with the encryption.key of our package.',
-    );
+  if (needsKeys) remark(DECRYPTION_ADVICE);
 }
 
 async function* shown(objects: AsyncIterable<JsonObject>, flags: ObjectFlags): AsyncGenerator<JsonObject> {
@@ -98,20 +108,28 @@ async function* exported(
   for await (const { key } of keys) namespaces.add(objectKeyOf(key, etcdPrefixes)?.namespace);
   const keepsNamespaces = [...namespaces].filter((name) => typeof name === 'string').length > 1;
 
+  const isNamed = scope.kind === 'object' || scope.kind === 'key';
+
   let leftOut = 0;
+  let helmRecords = 0;
   for await (const object of objects) {
     if (scope.kind === 'namespace' && object['kind'] === 'Namespace' && object['apiVersion'] === 'v1')
       continue;
 
-    if (isMadeByCluster(object)) leftOut += 1;
+    if (!isNamed && isMadeByCluster(object)) leftOut += 1;
+    else if (!isNamed && !keepsNamespaces && isHelmRecord(object)) helmRecords += 1;
     else {
-      removeAssigned(object, keepsNamespaces);
+      removeAssigned(object, keepsNamespaces || isHelmRecord(object));
       yield object;
     }
   }
 
   if (leftOut > 0)
     remark(`Left out, as the work of an owner or of Kubernetes itself: ${countOf(leftOut, 'object')}.`);
+  if (helmRecords > 0)
+    remark(
+      `Left out, because Helm would go on changing the original namespace: ${countOf(helmRecords, 'record')} of its releases. To manage the copy with Helm, use helm install --take-ownership.`,
+    );
   if (keepsNamespaces) remark('The objects are of several namespaces, and keep them.');
 }
 

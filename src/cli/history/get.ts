@@ -22,7 +22,8 @@ export async function printKeys(given: GivenScope, flags: GetFlags): Promise<voi
   await withSelectedKeys(given, flags, async (selected) => {
     await printAll(partsOf(selected.keys, selected, flags));
     await remarkOnAbsent(selected);
-    remarkOnCount(selected.keys, selected.point, flags);
+    const isOfObjects = given.kind === 'object' || given.kind === 'namespace';
+    remarkOnCount(selected.keys, selected.point, flags, isOfObjects ? '-o yaml' : '--values');
   });
 }
 
@@ -31,7 +32,7 @@ export async function printDiskKeys(directory: string, flags: DiskRequest & Form
   const { withDiskKeys } = await import('../../runtime/recovery/disk-keys.ts');
   await withDiskKeys(directory, flags, async ({ keys, damage, ...header }) => {
     await printAll(partsOf(keys, header, flags));
-    remarkOnCount(keys, `revision ${header.revision}`, flags);
+    remarkOnCount(keys, `revision ${header.revision}`, flags, '--values');
     if (damage === null) return;
     const advice = 'If the log has a volume of its own, add --wal-dir.';
     remark(`The last writes may be missing, because the log is incomplete: ${damage}. ${advice}`);
@@ -39,8 +40,8 @@ export async function printDiskKeys(directory: string, flags: DiskRequest & Form
   });
 }
 
-function remarkOnCount({ count }: PastKeys, point: string, { values }: FormatFlags): void {
-  const hidden = values === true || count === 0 ? '' : ' To see the values, add --values.';
+function remarkOnCount({ count }: PastKeys, point: string, { values }: FormatFlags, option: string): void {
+  const hidden = values === true || count === 0 ? '' : ` To see the values, add ${option}.`;
   // A person who redirects the value must still learn that the key was not found.
   if (process.stderr.isTTY) remark(`${countOf(count, 'key')} at ${point}.${hidden}`);
 }

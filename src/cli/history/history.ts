@@ -52,7 +52,7 @@ export function registerHistory(backup: Command): void {
       await (await import('./log.ts')).printLog(scopeOf(log, key, flags) ?? everything(flags), flags);
     });
   registerUndo(addSnapshot(addWorkDir(addScope(backup.command('undo')))));
-  const get = addSnapshot(addWorkDir(addScope(backup.command('get'))))
+  const get = addFollowerExample(addSnapshot(addWorkDir(addScope(backup.command('get')))), 'get')
     .description('Print keys or Kubernetes objects as they were at some moment, as etcdctl or kubectl does')
     .option('--at <moment>', MOMENT, parseMoment, 'head');
   addObjectFormats(addKeyFormats(get)).action(async (key: Buffer | undefined, flags: GetFlags) => {
@@ -189,7 +189,9 @@ function registerUndo(undo: Command): void {
 function addScope(command: Command, otherwise?: string): Command {
   addArchiveOptions(command).argument(
     '[key]',
-    ['One key, or with --prefix the start of the keys', otherwise ?? []].flat().join('; '),
+    ['One key, with --prefix the start of the keys, or with -n an object such as cm/flags', otherwise ?? []]
+      .flat()
+      .join('; '),
     parseKey,
   );
   addGroup(command, 'Selecting keys:', () => addSelectors(command));
@@ -259,6 +261,10 @@ function scopeOf(command: Command, key: Buffer | undefined, flags: HistoryFlags)
     return { kind: 'object', names, etcdPrefix };
   }
 
+  const named = key !== undefined && meansObject(flags) ? parseObjectName(key.toString()) : null;
+  if (named !== null)
+    return { kind: 'object', names: [placeObject(command, named, namespace ?? null)], etcdPrefix };
+
   if (key !== undefined && (namespace !== undefined || prefix instanceof Buffer))
     command.error('error: specify only one of a key, a prefix and a namespace');
   if (namespace !== undefined) return { kind: 'namespace', text: namespace, etcdPrefix };
@@ -266,6 +272,12 @@ function scopeOf(command: Command, key: Buffer | undefined, flags: HistoryFlags)
   if (key === undefined) return prefix === undefined ? null : command.error('error: --prefix needs a prefix');
   if (key.length === 0 && prefix === undefined) command.error('error: the key is empty');
   return { kind: prefix === true ? 'prefix' : 'key', text: key, etcdPrefix };
+}
+
+/** Whether an argument such as `deployment/web` is meant as for kubectl. The keys of objects begin with a slash. */
+function meansObject(flags: HistoryFlags): boolean {
+  const isOfKubernetes = flags.namespace !== undefined || 'output' in flags || 'edits' in flags;
+  return isOfKubernetes && flags.prefix === undefined;
 }
 
 /** As for kubectl, `--namespace` does not apply to a cluster-wide kind. There is no default namespace, though. */

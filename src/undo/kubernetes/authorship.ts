@@ -18,9 +18,14 @@ export interface Authorship {
   readonly writtenMs: number;
   readonly clientWrittenMs: number;
   readonly systemWrittenMs: number;
+  /** Whether Kubernetes was the last to set the replicas. That entry has no time. */
+  readonly isAutoscaled: boolean;
   /** `0` for a kind that has none. */
   readonly generation: number;
 }
+
+/** kubectl's own annotation repeats the whole object, with a Secret's data. */
+export const BOOKKEEPING_ANNOTATIONS = [...COUNTERS, 'kubectl.kubernetes.io/last-applied-configuration'];
 
 const SYSTEM_MANAGER =
   /^(kube-(apiserver|controller-manager|scheduler)|kubelet|k3s|clusterrole-aggregation-controller|api-priority-and-fairness.*)$/;
@@ -34,17 +39,19 @@ export function readAuthorship(object: ObjectKey, stored: Fields): Authorship {
   for (const label of stored.each('metadata.labels')) content = label.checksum(content);
   // Annotations are one object in JSON, and a list of pairs in protobuf.
   for (const annotation of stored.each('metadata.annotations'))
-    if (!COUNTERS.includes(annotation.texts('key')[0] ?? ''))
-      content = annotation.checksum(content, COUNTERS);
+    if (!BOOKKEEPING_ANNOTATIONS.includes(annotation.texts('key')[0] ?? ''))
+      content = annotation.checksum(content, BOOKKEEPING_ANNOTATIONS);
 
   const generation = Number(stored.texts('metadata.generation')[0] ?? 0);
   const times = { writtenMs: 0, clientWrittenMs: 0, systemWrittenMs: 0 };
-  const found = { content, byClients: 0, bySystem: 0, ...times, generation };
+  const found = { content, byClients: 0, bySystem: 0, ...times, isAutoscaled: false, generation };
   for (const entry of stored.each('metadata.managedFields')) {
     const timeMs = entry.timeMs('time') ?? 0;
     found.writtenMs = Math.max(found.writtenMs, timeMs);
 
-    if (entry.texts('subresource').includes('status') || isSystemManager(entry.texts('manager')[0])) {
+    const [subresource] = entry.texts('subresource');
+    if (subresource === 'status' || isSystemManager(entry.texts('manager')[0])) {
+      found.isAutoscaled ||= subresource === 'scale';
       found.bySystem = entry.checksum(found.bySystem);
       found.systemWrittenMs = Math.max(found.systemWrittenMs, timeMs);
     } else {
@@ -59,6 +66,11 @@ export function readAuthorship(object: ObjectKey, stored: Fields): Authorship {
 export function isOlder(value: Authorship, other: Authorship): boolean {
   if (value.generation < other.generation) return true;
   return value.writtenMs < other.writtenMs && value.clientWrittenMs <= other.clientWrittenMs;
+}
+
+/** Whether the write that followed `earlier` has renewed a time of Kubernetes or of the status, and none of a client. */
+export function isRenewedBySystem(later: Authorship, earlier: Authorship): boolean {
+  return later.systemWrittenMs > earlier.systemWrittenMs && later.clientWrittenMs <= earlier.clientWrittenMs;
 }
 
 /** Whether clients have asked for the same in both values, at the same times. */

@@ -1,6 +1,7 @@
-import { isSystemManager } from './authorship.ts';
+import { BOOKKEEPING_ANNOTATIONS, isSystemManager } from './authorship.ts';
 import { isJsonObject, type JsonObject, objectsAt } from './exact-json.ts';
-import { COUNTERS } from './generations.ts';
+import type { ObjectKey } from './keys.ts';
+import { isContainer } from './types.ts';
 
 /* Takes out of an object what its cluster has assigned, so that `kubectl apply` accepts it elsewhere. */
 
@@ -12,13 +13,13 @@ const ASSIGNED_METADATA = [
   'deletionTimestamp',
   'deletionGracePeriodSeconds',
   'managedFields',
+  'ownerReferences',
   'selfLink',
 ];
 
 /** kubectl's own annotation names the former namespace, and `kubectl apply` writes it anew. */
 const ASSIGNED_ANNOTATIONS = [
-  ...COUNTERS,
-  'kubectl.kubernetes.io/last-applied-configuration',
+  ...BOOKKEEPING_ANNOTATIONS,
   'kubernetes.io/service-account.uid',
   'pv.kubernetes.io/bind-completed',
   'pv.kubernetes.io/bound-by-controller',
@@ -37,6 +38,17 @@ export function isMadeByCluster(object: JsonObject): boolean {
 
   const managers = objectsAt(object, 'metadata.managedFields');
   return managers.length > 0 && managers.every(({ manager }) => isSystemManager(manager));
+}
+
+/** Helm acts on the namespace that is written inside such a record, wherever it finds the record. */
+export function isHelmRecord(object: JsonObject): boolean {
+  const [labels] = objectsAt(object, 'metadata.labels');
+  return ['v1 Secret', 'v1 ConfigMap'].includes(typeOf(object)) && labels?.['owner'] === 'helm';
+}
+
+/** kubectl applies in order. Without its service account, a pod is refused and a token's Secret is deleted. */
+export function comesFirst(object: ObjectKey): boolean {
+  return isContainer(object) || object.resource === 'serviceaccounts';
 }
 
 /** Changes the object. */
