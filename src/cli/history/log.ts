@@ -21,7 +21,7 @@ import type { LoggedEdit } from '../../undo/summary/edit-log.ts';
 import { type EditMeans, readEdits } from '../../undo/summary/read-edits.ts';
 import { readBackups } from '../backup/read-backups.ts';
 import { printNote } from '../common/output.ts';
-import { readDecryption } from './decryption-flag.ts';
+import { DECRYPTION_ADVICE, readDecryption } from './decryption-flag.ts';
 import { editJson, editLine } from './edit-text.ts';
 import type { LogFlags } from './history-flags.ts';
 import { breakJson, breakText } from './history-text.ts';
@@ -111,7 +111,17 @@ async function* editsIn(
 ): ReturnType<PeriodReader> {
   const { ancestry, last: revision } = period;
   const found = await findScope(given, history, { ancestry, revision, needsPrefixes: true });
-  yield* readEdits(period, { ...found, history, decryption: means.decryption, readsBackup: true });
+  const { decryption } = means;
+
+  let hasEncrypted = false;
+  const onEncrypted = (): void => {
+    hasEncrypted = true;
+  };
+  yield* readEdits(period, { ...found, history, decryption, readsBackup: true, onEncrypted });
+
+  if (!hasEncrypted) return;
+  const advice = decryption === null ? DECRYPTION_ADVICE : `${decryption.file} lacks their keys.`;
+  remark(`Some objects are encrypted, so edits may be missing. ${advice}`);
 }
 
 async function* itemsOf(periods: readonly Period[], itemsIn: PeriodReader): AsyncGenerator<Item> {

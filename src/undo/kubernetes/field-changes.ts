@@ -1,7 +1,7 @@
+import { BOOKKEEPING_ANNOTATIONS } from './authorship.ts';
 import { decodeObject, type Stored } from './decode.ts';
 import type { Decryption } from './decryption.ts';
 import { isJsonObject, type Json, type JsonObject, jsonText, objectsAt } from './exact-json.ts';
-import { COUNTERS } from './generations.ts';
 
 /* How two values of an object differ in what clients have asked for. */
 
@@ -22,8 +22,6 @@ export interface ObjectChanges {
 }
 
 const BOOKKEEPING = ['managedFields', 'resourceVersion', 'generation'];
-/** kubectl's own annotation repeats the whole object, with a Secret's data. */
-const BOOKKEEPING_ANNOTATIONS = [...COUNTERS, 'kubectl.kubernetes.io/last-applied-configuration'];
 
 /**
  * Returns `null` unless each value is an object that can be read.

@@ -6,34 +6,48 @@ import type { FieldChange, PathStep } from './field-changes.ts';
 /**
  * Whoever sets a field becomes its manager. A removal leaves a trace only if it renews the time of its program.
  * Returns `null` if nothing tells.
+ * @param sinceMs an entry that is older is not of this write. An undo brings such entries back
  */
 export function managerOf(
   fields: readonly FieldChange[],
   before: JsonObject,
   after: JsonObject,
+  sinceMs: number,
 ): string | null {
-  const entries = entriesOf(after);
+  const all = entriesOf(after);
+  // The entry of a `scale` has no time.
+  const entriesSince = (timeMs: number): JsonObject[] =>
+    all.filter((entry) => entry['subresource'] !== 'status' && (timeOf(entry) || timeMs) >= timeMs);
+
   const set = fields.filter((field) => field.after !== undefined);
-  const owners = entries.filter((entry) => set.some(({ path }) => owns(entry['fieldsV1'], path)));
+  const isOwner = (entry: JsonObject): boolean => set.some(({ path }) => owns(entry['fieldsV1'], path));
 
   const earlier = new Set(entriesOf(before).map(stampOf));
-  const renewed = entries.filter((entry) => !earlier.has(stampOf(entry)));
+  const renewed = entriesSince(sinceMs).filter((entry) => !earlier.has(stampOf(entry)));
+  // A second write within the same second renews nothing.
+  const latest = entriesSince(Math.max(sinceMs, ...all.map(timeOf)));
 
-  const [entry] = [...owners.filter((each) => renewed.includes(each)), ...owners, ...renewed];
-  return typeof entry?.['manager'] === 'string' ? entry['manager'] : null;
+  return nameOf(renewed.find(isOwner) ?? renewed[0] ?? latest.find(isOwner));
+}
+
+/** The program that has given the object its owner, which is usually the owner's controller. */
+export function controllerOf(object: JsonObject): string | null {
+  return nameOf(entriesOf(object).find((entry) => owns(entry['fieldsV1'], ['metadata', 'ownerReferences'])));
 }
 
 /** The latest first. */
 function entriesOf(object: JsonObject): JsonObject[] {
-  const timeOf = ({ time }: JsonObject): number => (typeof time === 'string' ? Date.parse(time) : 0);
-  const entries = objectsAt(object, 'metadata.managedFields').filter(
-    ({ subresource }) => subresource !== 'status',
-  );
-  return entries.sort((one, other) => timeOf(other) - timeOf(one));
+  return objectsAt(object, 'metadata.managedFields').sort((one, other) => timeOf(other) - timeOf(one));
 }
 
-function stampOf({ manager = null, operation = null, time = null }: JsonObject): string {
-  return jsonText([manager, operation, time]);
+const timeOf = ({ time }: JsonObject): number => (typeof time === 'string' ? Date.parse(time) : 0);
+
+function nameOf(entry: JsonObject | undefined): string | null {
+  return typeof entry?.['manager'] === 'string' ? entry['manager'] : null;
+}
+
+function stampOf({ manager = null, operation = null, subresource = null, time = null }: JsonObject): string {
+  return jsonText([manager, operation, subresource, time]);
 }
 
 /** @param set a `FieldsV1`, in which an empty set stands for a whole value */

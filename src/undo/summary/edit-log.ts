@@ -6,17 +6,19 @@ import type { Selection } from '../history/selection.ts';
 import {
   type Authorship,
   isOlder,
+  isRenewedBySystem,
   isRepeated,
   isSystemManager,
   readAuthorship,
 } from '../kubernetes/authorship.ts';
 import { decodeObject, plainValueOf } from '../kubernetes/decode.ts';
 import type { Decryption } from '../kubernetes/decryption.ts';
-import { type JsonObject, objectsAt } from '../kubernetes/exact-json.ts';
-import { compareObjects, type ObjectChanges } from '../kubernetes/field-changes.ts';
+import { isJsonObject, type Json, type JsonObject, objectsAt } from '../kubernetes/exact-json.ts';
+import { compareObjects, type FieldChange, type ObjectChanges } from '../kubernetes/field-changes.ts';
 import { type ObjectKey, objectKeyOf } from '../kubernetes/keys.ts';
-import { managerOf } from '../kubernetes/managers.ts';
+import { controllerOf, managerOf } from '../kubernetes/managers.ts';
 import { hasOwner, objectOf, readFrom } from '../kubernetes/objects.ts';
+import { NODES } from '../kubernetes/types.ts';
 import { isEdit, isEditable, isMadeBySystem, SKEW_MS } from './edits.ts';
 
 /** A change that a person or a deployment tool has made. */
@@ -37,16 +39,19 @@ export interface EditLogOptions {
   readonly etcdPrefixes: readonly string[];
   readonly decryption: Decryption | null;
   /** Keeps each object's latest value, because the log has no value from before a write. */
-  readonly values: RecordSpool;
+  readonly values: Pick<RecordSpool, 'add' | 'read'>;
   /** Yields the selected keys at a revision, or nothing if they are not known. */
   readonly keysAt: (revision: bigint) => AsyncIterable<Entry>;
+  /** Called for each write whose value cannot be decrypted. */
+  readonly onEncrypted?: (() => void) | undefined;
 }
 
 interface Known {
   /** `null` if the value cannot be read. */
   readonly authorship: Authorship | null;
   readonly isMarked: boolean;
-  /** Whether Kubernetes has made the object, and nobody has changed it. */
+  readonly isOwned: boolean;
+  /** Whether Kubernetes or an owner makes and deletes the object. */
   readonly isOfSystem: boolean;
   /** In `values`. Later writes may have changed the status. */
   readonly record: number;
@@ -54,16 +59,18 @@ interface Known {
 
 type Finding = Pick<LoggedEdit, 'change'> & Partial<Pick<LoggedEdit, 'manager' | 'changes' | 'isPutBack'>>;
 
+const MADE_IN_BULK = ['pods', 'replicasets', 'controllerrevisions', 'jobs'];
+
 /** Narrows a selection to the keys that can have edits, which few writes are of. */
 export function editableIn(selection: Selection, etcdPrefixes: readonly string[]): Selection {
   const isWanted = (object: ObjectKey | null): boolean => object !== null && isEditable(object);
   return { ...selection, has: (key) => selection.has(key) && isWanted(objectKeyOf(key, etcdPrefixes)) };
 }
 
-/** Finds every edit in a log. Memory grows with the number of objects that have no owner, but not with their values. */
+/** Finds every edit in a log. Memory grows with the number of objects that clients have written, but not with their values. */
 export class EditLog {
   readonly #options: EditLogOptions;
-  /** `null` stands for an object that has an owner. */
+  /** `null` stands for an object whose writes are no edits. */
   readonly #known = new Map<string, Known | null>();
 
   constructor(options: EditLogOptions) {
@@ -111,10 +118,11 @@ export class EditLog {
     }
   }
 
-  /** Returns `null` for an object that has an owner, or that Kubernetes has not written. */
+  /** Returns `null` for a value that is no object, and for an object that only its owner is likely to write. */
   async #remember(key: ObjectKey, value: Buffer): Promise<Known | null> {
     const object = objectOf(key, value);
-    if (hasOwner(object) || object.encryptionKey === null) {
+    const isOwned = hasOwner(object);
+    if (object.encryptionKey === null || (isOwned && MADE_IN_BULK.includes(key.resource))) {
       this.#known.set(key.key, null);
       return null;
     }
@@ -130,7 +138,8 @@ export class EditLog {
     const known = {
       authorship,
       isMarked: object.isTerminating,
-      isOfSystem: isMadeBySystem(key, authorship),
+      isOwned,
+      isOfSystem: isOwned || isMadeBySystem(key, authorship),
       record,
     };
     this.#known.set(key.key, known);
@@ -149,17 +158,31 @@ export class EditLog {
     const value = plainValueOf(event, this.#options.decryption);
     const later = await this.#remember(object, value);
     if (later === null) return null;
+    if (later.authorship === null && value.toString('latin1', 0, 8) === 'k8s:enc:')
+      this.#options.onEncrypted?.();
+
     if (event.change === 'created')
       return later.isOfSystem ? null : judgeCreation(event.key, value, later, now);
     if (later.isMarked) return earlier?.isMarked === false && !later.isOfSystem ? { change: 'marked' } : null;
 
     if (!earlier?.authorship || later.authorship === null)
-      return isEdit(object, null, later.authorship, now) ? { change: 'changed' } : null;
+      return !later.isOwned && isEdit(object, null, later.authorship, now) ? { change: 'changed' } : null;
     if (earlier.record === later.record) return null;
+    // A write of the status can bring defaults along, such as the labels of a Job.
+    const keepsGeneration = later.authorship.generation === earlier.authorship.generation;
+    if (keepsGeneration && !earlier.isMarked && isRenewedBySystem(later.authorship, earlier.authorship))
+      return null;
 
     const before = Buffer.from(await this.#options.values.read(earlier.record));
-    const isPutBack = earlier.isMarked || isOlder(later.authorship, earlier.authorship);
-    return judgeChange(object, { key: event.key, before, after: value, isPutBack });
+    return judgeChange(object, {
+      key: event.key,
+      before,
+      after: value,
+      now,
+      isOwned: later.isOwned,
+      isUnmarked: earlier.isMarked,
+      looksOlder: isOlder(later.authorship, earlier.authorship),
+    });
   }
 }
 
@@ -181,18 +204,41 @@ interface Write {
   readonly key: Buffer;
   readonly before: Buffer;
   readonly after: Buffer;
-  readonly isPutBack: boolean;
+  readonly now: Moment;
+  readonly isOwned: boolean;
+  readonly isUnmarked: boolean;
+  readonly looksOlder: boolean;
 }
 
-function judgeChange({ resource }: ObjectKey, { key, before, after, isPutBack }: Write): Finding | null {
+function judgeChange({ resource }: ObjectKey, write: Write): Finding | null {
+  const { key, before, after } = write;
   const changes = compareObjects({ key, value: before }, { key, value: after }, null);
   if (changes !== null && changes.fields.length === 0 && !changes.isPartial) return null;
-  if (isPutBack) return { change: 'changed', changes, isPutBack };
 
-  const manager = managerOf(changes?.fields ?? [], decoded(key, before), decoded(key, after));
-  // The scheduler binds a pod without a trace.
-  if (isSystemManager(manager) || (manager === null && resource === 'pods')) return null;
+  const fields = changes?.fields ?? [];
+  // A program's entry goes with its last field, so a removal takes the times back as an undo does.
+  const isRemoval = fields.length > 0 && fields.every((field) => field.after === undefined);
+  if (write.isUnmarked || (write.looksOlder && !isRemoval))
+    return write.isOwned ? null : { change: 'changed', changes, isPutBack: true };
+
+  const written = decoded(key, after);
+  const sinceMs = earliestOf(write.now) - SKEW_MS;
+  const manager = write.looksOlder ? null : managerOf(fields, decoded(key, before), written, sinceMs);
+
+  if (isSystemManager(manager)) return null;
+  if (write.isOwned && (manager === null || manager === controllerOf(written))) return null;
+  if (manager === null && isTraceless(resource, fields)) return null;
   return { change: 'changed', manager, changes };
+}
+
+/** The scheduler binds a pod, and a controller removes its last taint from a node, without a trace. */
+function isTraceless(resource: string, fields: readonly FieldChange[]): boolean {
+  if (resource === 'pods') return fields.some(({ path }) => path.at(-1) === 'nodeName');
+
+  const removed = fields.flatMap(({ before, after }) => (after === undefined ? before : null));
+  const isOwnTaint = (taint: Json | undefined): boolean =>
+    isJsonObject(taint) && typeof taint['key'] === 'string' && taint['key'].startsWith('node.kubernetes.io/');
+  return resource === NODES && removed.length > 0 && removed.every(isOwnTaint);
 }
 
 function decoded(key: Buffer, value: Buffer): JsonObject {

@@ -159,6 +159,10 @@ export function isEdit(
   if (earlier === null)
     return later.systemWrittenMs < later.writtenMs || earliestOf(now) - later.systemWrittenMs > SKEW_MS;
 
-  const isBySystem = later.bySystem !== earlier.bySystem && later.byClients === earlier.byClients;
+  // An autoscaler's first write takes the replicas out of a client's entry, and its later ones change no entry.
+  const isBySystem =
+    later.byClients === earlier.byClients
+      ? later.bySystem !== earlier.bySystem || later.isAutoscaled
+      : later.isAutoscaled && !earlier.isAutoscaled;
   return later.content !== earlier.content && !isBySystem;
 }

@@ -23,13 +23,14 @@ interface EditReading extends Pick<FoundScope, 'selection' | 'etcdPrefixes'> {
   readonly decryption: Decryption | null;
   /** Whether the values from before the period are read, from a full backup and the log that follows it. */
   readonly readsBackup: boolean;
+  readonly onEncrypted?: () => void;
 }
 
 /** A summary reads no more than this to name fields, which takes about a second. */
 const QUICK = { backupBytes: 128 * 1024 ** 2, revisions: 200_000n } as const;
 
 export async function* readEdits(period: Period, reading: EditReading): ReturnType<EditLog['read']> {
-  const { history, etcdPrefixes, decryption } = reading;
+  const { history, etcdPrefixes, decryption, onEncrypted } = reading;
   const selection = editableIn(reading.selection, etcdPrefixes);
 
   const keysAt = async function* (revision: bigint): AsyncGenerator<Entry> {
@@ -46,7 +47,7 @@ export async function* readEdits(period: Period, reading: EditReading): ReturnTy
   };
 
   const values = new RecordSpool(await history.work.newFile('result'));
-  yield* new EditLog({ etcdPrefixes, decryption, values, keysAt }).read(
+  yield* new EditLog({ etcdPrefixes, decryption, values, keysAt, onEncrypted }).read(
     historyOf(period, selection, history),
   );
 }
