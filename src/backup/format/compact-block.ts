@@ -37,8 +37,8 @@ export class BlockReader {
   readonly #name: string;
   readonly #revisionBefore: bigint;
   readonly #before: Before;
-  readonly #frames: CompactFrame[] = [];
-  readonly #zstdStarts: number[] = [];
+  /** The start and the end of each batch's compressed bytes, in the buffers that they were read into. */
+  readonly #parts: { readonly bytes: Buffer; readonly bounds: number[] }[] = [];
   #compressedBytes: number;
   #content: Content | undefined;
   #isShared = false;
@@ -63,8 +63,9 @@ export class BlockReader {
 
     for (let left = count; left > 0; left -= 1) this.times.push(this.#lastMs + fields.signedVarint());
     this.#batchEnds.push(this.times.length);
-    this.#frames.push(frame);
-    this.#zstdStarts.push(fields.offset);
+
+    if (this.#parts.at(-1)?.bytes !== frame.bytes) this.#parts.push({ bytes: frame.bytes, bounds: [] });
+    this.#parts.at(-1)?.bounds.push(fields.offset, frame.bodyEnd);
     this.#compressedBytes += fields.leftBytes;
   }
 
@@ -168,9 +169,9 @@ export class BlockReader {
   #joinCompressed(): Buffer {
     const joined = Buffer.allocUnsafe(this.#compressedBytes);
     let offset = this.#before.compressed.copy(joined);
-    this.#frames.forEach(({ bytes, bodyEnd }, batch) => {
-      offset += bytes.copy(joined, offset, this.#zstdStarts[batch], bodyEnd);
-    });
+    for (const { bytes, bounds } of this.#parts)
+      for (let at = 0; at < bounds.length; at += 2)
+        offset += bytes.copy(joined, offset, bounds[at], bounds[at + 1]);
     return joined;
   }
 

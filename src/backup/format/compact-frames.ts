@@ -56,7 +56,7 @@ export function createCompactEncoder(headerHash: string): CompactEncoder {
   };
 }
 
-/** Has positions in place of views, because a busy hour has a million frames. */
+/** Has positions in place of views, which cost more than checking the frame. */
 export interface CompactFrame {
   readonly kind: number;
   /** What was read together with the frame. */

@@ -1,4 +1,3 @@
-import { assert } from '../../base/assert.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Batch } from './batch.ts';
 import { BlockReader } from './compact-block.ts';
@@ -14,12 +13,50 @@ import { type BatchContent, type RevisionTable, recordItem, type SegmentItem } f
 
 export type Stops = Pick<ReadonlySet<bigint>, 'has'>;
 
-/** Consecutive frames, and the reader of those that are batches. */
-interface Group {
-  readonly frames: CompactFrame[];
-  /** For each frame, how many revisions the group has up to its end. */
-  readonly counts: number[];
+/** Consecutive frames, and the reader of those that are batches. It keeps no object for a batch. */
+class Group {
   readonly block: BlockReader;
+  /** For each frame, how many revisions the group has up to its end. */
+  readonly counts: number[] = [];
+  /** The frames that are no batches, by their index. */
+  readonly records = new Map<number, CompactFrame>();
+  /** The offset within the segment at which each frame begins, and then that at which the last ends. */
+  readonly #offsets: number[] = [];
+  /** The last frame of each buffer that was read. */
+  readonly #lastFrames: CompactFrame[] = [];
+
+  constructor(block: BlockReader) {
+    this.block = block;
+  }
+
+  add(frame: CompactFrame): void {
+    const isBatch = frame.kind === COMPACT_KINDS.batch || frame.kind === COMPACT_KINDS.firstBatch;
+    if (isBatch) this.block.add(frame);
+    else this.records.set(this.counts.length, frame);
+    this.counts.push(this.block.times.length);
+
+    if (this.#offsets.length === 0) this.#offsets.push(frame.endBytes - (frame.end - frame.start));
+    this.#offsets.push(frame.endBytes);
+
+    if (this.#lastFrames.at(-1)?.bytes === frame.bytes) this.#lastFrames.pop();
+    this.#lastFrames.push(frame);
+  }
+
+  offsetOf(frame: number): number {
+    return this.#offsets[frame] ?? 0;
+  }
+
+  /** Yields the stored bytes of the frames in the range [from, to). */
+  *storedBytes(from: number, to: number): Generator<Buffer, void, undefined> {
+    let done = this.offsetOf(from);
+    for (const { bytes, end, endBytes } of this.#lastFrames) {
+      const next = Math.min(endBytes, this.offsetOf(to));
+      if (next <= done) continue;
+
+      yield bytes.subarray(end - (endBytes - done), end - (endBytes - next));
+      done = next;
+    }
+  }
 }
 
 /** A block of tiny writes has too many for a supervisor's heap: to keep their frames, and far more so to decode them. */
@@ -53,20 +90,23 @@ function* itemsOf(
   hash: ReturnType<typeof createPositionHash>,
   stops: Stops,
 ): Generator<SegmentItem, void, undefined> {
-  const { frames, counts, block } = group;
+  const { counts, records, block } = group;
 
-  for (let first = 0; first < frames.length; ) {
+  for (let first = 0; first < counts.length; ) {
     const last = findItemEnd(group, first, stops);
-    const frame = frames[last];
-    assert(frame !== undefined, 'an item has a frame');
+    for (const bytes of group.storedBytes(first, last + 1)) hash.update(bytes);
 
-    for (const bytes of storedBytesOf(frames.slice(first, last + 1))) hash.update(bytes);
     const [from = 0, to = 0] = [counts[first - 1], counts[last]];
-    const at = { hash: hash.hex(), lastRevision: block.revisionAfter(to), sizeBytes: frame.endBytes };
+    const at = {
+      hash: hash.hex(),
+      lastRevision: block.revisionAfter(to),
+      sizeBytes: group.offsetOf(last + 1),
+    };
     first = last + 1;
 
-    if (to > from) yield { kind: 'batch', ...contentOf(block, from, to), ...at };
-    else yield recordItem(name, frame.kind === COMPACT_KINDS.proof ? 'proof' : 'end', bodyOf(frame), at);
+    const record = records.get(last);
+    if (record === undefined) yield { kind: 'batch', ...contentOf(block, from, to), ...at };
+    else yield recordItem(name, record.kind === COMPACT_KINDS.proof ? 'proof' : 'end', bodyOf(record), at);
   }
 }
 
@@ -82,20 +122,6 @@ function findItemEnd({ counts, block }: Group, first: number, stops: Stops): num
     // No revision of an item may be older than its first.
     if ((block.times[to] ?? 0) < (block.times[to - 1] ?? 0)) return last;
   }
-}
-
-/** Returns one view for all frames that were read together. */
-function storedBytesOf(frames: readonly CompactFrame[]): Buffer[] {
-  const parts: Buffer[] = [];
-  let start: number | undefined;
-
-  frames.forEach((frame, index) => {
-    start ??= frame.start;
-    if (frames[index + 1]?.bytes === frame.bytes) return;
-    parts.push(frame.bytes.subarray(start, frame.end));
-    start = undefined;
-  });
-  return parts;
 }
 
 /** The block is decompressed only if more than the times is read. */
@@ -129,7 +155,7 @@ async function* groupsOf(
   content: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Group, void, undefined> {
   const decode = createCompactDecoder(name, header);
-  let group: Group = { frames: [], counts: [], block: new BlockReader(name, header.lastRevision) };
+  let group = new Group(new BlockReader(name, header.lastRevision));
   let [hasBlock, hasEnded] = [false, false];
 
   try {
@@ -146,15 +172,12 @@ async function* groupsOf(
         const isFirst = kind === COMPACT_KINDS.firstBatch;
         hasBlock ||= isFirst;
         hasEnded = kind === COMPACT_KINDS.end;
-        if (isFirst || group.frames.length >= GROUP_FRAMES) {
+        if (isFirst || group.counts.length >= GROUP_FRAMES) {
           const whole = group;
-          group = { frames: [], counts: [], block: isFirst ? whole.block.next() : whole.block.rest() };
+          group = new Group(isFirst ? whole.block.next() : whole.block.rest());
           yield whole;
         }
-
-        if (isFirst || kind === COMPACT_KINDS.batch) group.block.add(frame);
-        group.frames.push(frame);
-        group.counts.push(group.block.times.length);
+        group.add(frame);
       }
     }
   } catch (error) {
