@@ -24,7 +24,7 @@ test('an undo finds the latest deletion, leaves out an exception, and names the 
 
   const to = await trial.archived();
   await kubectl(`patch secret db --patch '{"stringData":{"password":"new"}}'`);
-  const key = `--encryption-provider-config ${trial.secrets}/encryption.key`;
+  const key = `--encryption-provider-config ${trial.directory}/encryption.json`;
   expect(await undo(`--object secret/shop/db --to ${to} --overwrite ${key}`)).toMatch(/^ +data\.password$/m);
   expect(await kubectl('get secret db -o jsonpath={.data.password}')).toBe(btoa('old'));
 
