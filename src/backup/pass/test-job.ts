@@ -3,6 +3,7 @@ import { describeError } from '../../base/errors.ts';
 import type { RestoreTest, TestRecord } from '../catalogue/catalogue.ts';
 import { putTestRecord, readTestRecord } from '../catalogue/test-results.ts';
 import { ArchiveError } from '../errors.ts';
+import { reopenArchive } from '../log/archive.ts';
 import { isStandingFailure } from './next-job.ts';
 import type { Upkeep } from './upkeep-state.ts';
 
@@ -10,7 +11,7 @@ const STORE_MS = 10_000;
 
 /** Test-restores the newest revision, and then the old backups whose turn it is. Never rejects. */
 export async function testNewest(upkeep: Upkeep, signal: AbortSignal): Promise<void> {
-  const { state, policy, clock, logger, onFailedTest } = upkeep;
+  const { state, target, policy, clock, logger, onFailedTest } = upkeep;
   if (policy.verification === null) return;
 
   const { schedule, run, runOld } = policy.verification;
@@ -18,6 +19,8 @@ export async function testNewest(upkeep: Upkeep, signal: AbortSignal): Promise<v
   try {
     const { lost, ...result } = await run(signal);
     const [problem] = result.problems;
+    // A directory that was unmounted meanwhile seems to have lost everything, and a failure would stand for a week.
+    if (problem !== undefined) await reopenArchive(target.archive, signal);
     logger[problem === undefined ? 'info' : 'error']('archive verification finished', result);
 
     const atMs = clock.wallMs();

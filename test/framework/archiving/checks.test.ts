@@ -15,6 +15,7 @@ async function startWorld() {
   const { clock, store, member, begin, archived } = world();
   const trouble = {
     ofNewest: null as string | Error | null,
+    duringTest: (): void => undefined,
     ofFull: null as string | null,
     ofListing: null as Error | null,
     unreadable: '',
@@ -44,6 +45,7 @@ async function startWorld() {
     verification: {
       schedule: scheduleOf('10 * * * *'),
       run: async () => {
+        trouble.duringTest();
         const found = trouble.ofNewest;
         if (found instanceof Error) throw found;
         return { revision: '1', proofsCompared: 1, problems: found === null ? [] : [found], lost: null };
@@ -120,6 +122,24 @@ test('a test that cannot run is a warning, also after a restart, until it has ru
   expect(lastTest().text).toBe('none; the scheduled test restore cannot run: no room');
   trouble.ofNewest = null;
   await clock.advance(2 * MINUTE_MS);
+  expect([codes(), lastTest().standing]).toEqual([[], 'good']);
+});
+
+test('a test that finds the location unmounted is repeated, and leaves no warning', async () => {
+  const { clock, store, trouble, codes, lastTest } = await startWorld();
+  const mounted = new Map<string, Buffer>();
+  trouble.ofNewest = 'there is no full backup';
+  trouble.duringTest = () => {
+    for (const [key, bytes] of store.objects) mounted.set(key, bytes);
+    store.objects.clear();
+  };
+  await clock.advance(11 * MINUTE_MS);
+  expect(codes()).toContain('archive-unread');
+
+  trouble.ofNewest = null;
+  trouble.duringTest = () => undefined;
+  for (const [key, bytes] of mounted) store.objects.set(key, bytes);
+  await clock.advance(11 * MINUTE_MS);
   expect([codes(), lastTest().standing]).toEqual([[], 'good']);
 });
 
