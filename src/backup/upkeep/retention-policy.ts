@@ -109,6 +109,27 @@ export function whatToKeep(
   };
 }
 
+/**
+ * Returns the epochs that are missing or cannot be read, although the retention has not passed them. It has passed all
+ * before an epoch that began before the period, and needs nothing that it has inherited.
+ */
+export function findLostEpochs(
+  epochs: readonly Pick<EpochHoldings, 'document'>[],
+  { starts }: RetentionDecision,
+  sinceMs: number,
+): readonly number[] {
+  const documents = epochs.map(({ document }) => document);
+  const standsAlone = documents.findLast(
+    ({ epoch, createdAtMs, parent }) =>
+      createdAtMs <= sinceMs && (parent === null || starts.get(epoch) !== null),
+  );
+
+  const numbers = Array.from({ length: documents.at(-1)?.epoch ?? 0 }, (_, index) => index + 1);
+  return numbers
+    .slice(standsAlone?.epoch ?? 0)
+    .filter((number) => !documents.some(({ epoch }) => epoch === number));
+}
+
 function reachesEnd({ fulls, base }: EpochHoldings): boolean {
   return storedOf(fulls).some((full) => base === null || revisionOf(full) >= base);
 }

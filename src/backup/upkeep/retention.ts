@@ -28,6 +28,7 @@ import { PAGE_KEYS_MAX, removeObjects } from '../store/store-port.ts';
 import { findLeftovers, type Leftover, leftoversToRemove } from './leftovers.ts';
 import {
   type EpochHoldings,
+  findLostEpochs,
   type HeldFull,
   type RetentionDecision,
   takenMs,
@@ -151,7 +152,10 @@ export async function planRemovals(
     wayBack: keeping.wayBack?.name ?? null,
     held: null,
     retained: {
-      starts: new Map([...keeping.starts].map(([epoch, start]) => [epoch, start && entryOf(start)])),
+      starts: new Map([
+        ...[...keeping.starts].map(([epoch, start]) => [epoch, start && entryOf(start)] as const),
+        ...findLostEpochs(epochs, keeping, atMs - policy.keepMs).map((epoch) => [epoch, null] as const),
+      ]),
       newestEpoch: epochs.at(-1)?.document.epoch ?? 0,
       fulls: new Set([...keeping.fulls].map(({ name }) => name)),
       thinning: policy.thinning,

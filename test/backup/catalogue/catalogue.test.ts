@@ -10,8 +10,8 @@ import { changeCatalogue, readCatalogue } from '../../../src/backup/catalogue/st
 import { readTestRecord } from '../../../src/backup/catalogue/test-results.ts';
 import { encodeDocument } from '../../../src/backup/format/documents.ts';
 import { CATALOGUE_PREFIX, fullName, segmentKey } from '../../../src/backup/format/object-keys.ts';
-import type { Archive } from '../../../src/backup/log/archive.ts';
-import { dropFull } from '../../../src/backup/log/full.ts';
+import { type Archive, beginEpoch } from '../../../src/backup/log/archive.ts';
+import { dropFull, takeFull } from '../../../src/backup/log/full.ts';
 import { restoreAsRecovery } from '../../../src/backup/restore/recovery-restore.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import { allFulls } from '../../../src/backup/restore/single-backup.ts';
@@ -23,9 +23,10 @@ import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
 import { DAY_MS } from '../../../src/base/duration.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
+import { createFakeMember } from '../fake-member.ts';
 import { createMemoryWorkDirectory } from '../memory-work-directory.ts';
 import { sampleKey } from '../sample-key.ts';
-import { never } from '../sample-log.ts';
+import { fixedClock, never } from '../sample-log.ts';
 import { yearArchive } from '../upkeep/year-archive.ts';
 
 const NOW_MS = Date.parse('2027-01-15T04:00:00Z');
@@ -72,6 +73,25 @@ describe('a loss', () => {
     );
 
     await prune(archive, 20);
+    expect(await problemsIn(archive)).toEqual([]);
+  });
+
+  test('of a whole earlier epoch is named, until the retention has passed it', async () => {
+    const { archive, lose } = await month();
+    const epoch = await beginEpoch(
+      archive,
+      { epoch: 2, clusterId: 'abc', parent: null, atMs: NOW_MS - DAY_MS },
+      never,
+    );
+    const client = createFakeMember().connect('http://m0');
+    const clock = { ...fixedClock, wallMs: () => NOW_MS };
+    await takeFull({ archive, epoch, generation: 1, client, clock, reason: 'a test' }, never);
+    lose('epochs/00000001/');
+
+    await prune(archive, 40);
+    expect(await problemsIn(archive)).toContainEqual(expect.stringContaining(nameOn(9)));
+
+    await prune(archive, 0.5);
     expect(await problemsIn(archive)).toEqual([]);
   });
 

@@ -141,7 +141,9 @@ describe('an epoch with a damaged epoch.json', () => {
     const member = createFakeMember();
     member.write(30);
     const client = member.connect('http://m0');
-    await takeFull({ ...place, generation: 2, client, clock, reason: 'a test' }, never);
+    // The earlier backups are within the retention, so their loss is named.
+    const soonAfter = { ...clock, wallMs: () => 3000 };
+    await takeFull({ ...place, generation: 2, client, clock: soonAfter, reason: 'a test' }, never);
     forgetAllBut((key) => !key.startsWith(epochPrefix(1)) || key === epochKey(1));
     flip(epochKey(1));
     const missingFull = { problem: expect.stringMatching(/^full backup .* is missing$/) };
