@@ -58,7 +58,8 @@ export function conclusionLines(
     lines.push('', 'The latest edits. A command also reverts the later edits of its object:');
   for (const edit of changes) {
     const command = commands.forEdit(edit);
-    lines.push('', `  ${editText(edit)}`, `  ${detailsText(edit)}`);
+    lines.push('', `  ${editText(edit)}`);
+    if (edit.changes !== undefined) lines.push(`  ${detailsText(edit)}`);
     if (command !== null) lines.push(`  ${printable(command)}`);
   }
 
