@@ -129,4 +129,10 @@ test('a mistaken encryption configuration is refused, and not quoted', async (co
     expect(stderr).toContain(file);
     expect(stderr).not.toContain('hunter2');
   }
+
+  const absent = await get(`--namespace shop -o yaml --encryption-provider-config ${file}.absent`);
+  expect(absent.stderr).toMatch(/\.absent \(--encryption-provider-config\) cannot be read/);
+
+  writeFileSync(file, '---\nresources: [{providers: [{identity: {}, aesgcm: null}]}]\n---\n');
+  expect((await get(`--namespace shop -o yaml --encryption-provider-config ${file}`)).code).toBe(0);
 });

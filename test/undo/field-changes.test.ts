@@ -1,4 +1,6 @@
+import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
+import { diffLines } from '../../src/cli/history/diff-text.ts';
 import { fieldLines, fieldsJson } from '../../src/cli/history/field-text.ts';
 import { compareObjects, type ObjectChanges } from '../../src/undo/kubernetes/field-changes.ts';
 
@@ -63,4 +65,16 @@ test('no value is shown unasked, not even the name of an item', () => {
 
   expect(fieldLines(changes, false)).toEqual(['b[0] (added)', 'b[0] (removed)', 'data.a']);
   expect(JSON.stringify(fieldsJson(changes, false))).not.toMatch(/old|new/);
+});
+
+test('diff says why it names no field of an encrypted object', async () => {
+  const key = Buffer.from('/registry/secrets/shop/db');
+  const value = Buffer.from('k8s:enc:secretbox:v1:key1:\n');
+  const entry = { key, value, createRevision: 1n, modRevision: 1n, version: 1n, lease: 0n };
+  const found = Readable.from([{ change: 'changed', key, before: entry, after: entry }]);
+  const view = { showsValues: false, showsRoutine: false, etcdPrefixes: ['/registry'], decryption: null };
+
+  expect((await Array.fromAsync(diffLines('', found, view))).join('')).toContain(
+    '--encryption-provider-config',
+  );
 });

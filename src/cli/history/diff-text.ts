@@ -3,6 +3,7 @@ import { countOf } from '../../base/quantities.ts';
 import type { Change, Entry, Pair } from '../../undo/history/entry.ts';
 import type { Decryption } from '../../undo/kubernetes/decryption.ts';
 import { compareObjects, type ObjectChanges } from '../../undo/kubernetes/field-changes.ts';
+import { encryptionKeyOf } from '../../undo/kubernetes/key-names.ts';
 import { objectKeyOf } from '../../undo/kubernetes/keys.ts';
 import { fieldLines, fieldsJson } from './field-text.ts';
 import { bytesField } from './stream-output.ts';
@@ -75,7 +76,9 @@ function detailsOf(difference: Difference, view: DiffView): string | null {
   if (!showsRoutine && isRecord(difference, view)) return null;
 
   const changes = change === 'changed' || showsValues ? compareObjects(before, after, decryption) : null;
-  if (changes === null) return showsValues ? valueLine('-', before) + valueLine('+', after) : '';
+  if (changes === null && showsValues)
+    return valueLine('-', before) + valueLine('+', after) + keyLine(difference);
+  if (changes === null) return change === 'changed' ? keyLine(difference) : '';
   if (isSame(changes)) return showsRoutine ? `${INDENT}only the status, or Kubernetes’ bookkeeping\n` : null;
 
   return fieldLines(changes, showsValues)
@@ -85,6 +88,13 @@ function detailsOf(difference: Difference, view: DiffView): string | null {
 
 function isSame({ fields, isPartial }: ObjectChanges): boolean {
   return fields.length === 0 && !isPartial;
+}
+
+function keyLine({ before, after }: Difference): string {
+  const isEncrypted = [before, after].some(
+    (entry) => entry !== null && encryptionKeyOf(entry.value) !== null,
+  );
+  return isEncrypted ? `${INDENT}encrypted; its fields need the key in --encryption-provider-config\n` : '';
 }
 
 function valueLine(sign: string, entry: Entry | null): string {
