@@ -14,7 +14,9 @@ test('each code has one row, and a place that detects it', () => {
   expect(new Set(CODES).size).toBe(CODES.length);
   const sources = readProject()
     .filter(({ path }) =>
-      /^src\/(reconcile|framework|follower|runtime|assessment\/(assess|conditions))/.test(path),
+      /^src\/(reconcile|framework|archiving|follower|runtime|assessment\/(assess|conditions|format-warnings))/.test(
+        path,
+      ),
     )
     .map(({ text }) => text)
     .join('');
