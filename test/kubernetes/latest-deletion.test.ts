@@ -6,7 +6,7 @@ import { startUndoTrial } from './undo-trial.ts';
 
 test('an undo finds the latest deletion, leaves out an exception, and names the fields of an edit', async (context) => {
   const trial = await startUndoTrial(context, {
-    encrypted: ['secrets'],
+    encrypted: [],
     mediaType: 'vnd.kubernetes.protobuf',
     hasRoles: false,
   });
@@ -24,7 +24,7 @@ test('an undo finds the latest deletion, leaves out an exception, and names the 
 
   const to = await trial.archived();
   await kubectl(`patch secret db --patch '{"stringData":{"password":"new"}}'`);
-  const key = `--encryption-provider-config ${trial.directory}/encryption.json`;
+  const key = `--encryption-provider-config ${trial.secrets}/encryption.key`;
   expect(await undo(`--object secret/shop/db --to ${to} --overwrite ${key}`)).toMatch(/^ +data\.password$/m);
   expect(await kubectl('get secret db -o jsonpath={.data.password}')).toBe(btoa('old'));
 
