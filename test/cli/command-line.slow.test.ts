@@ -31,10 +31,11 @@ describe('help', () => {
     expect(stdout).toMatch(/\nIn the manual:\n {2}\/.*\/docs\/backup\.md\n$/);
   });
 
-  test('lists all scheduler options', async () => {
+  test('lists all scheduler options but the hidden ones', async () => {
     const { code, stdout } = await runCli(['scheduler', '--help']);
     expect(code).toBe(0);
-    for (const spec of OPTION_KEYS.map(optionSpec)) expect(stdout).toContain(`\n  --${spec.name} `);
+    for (const spec of OPTION_KEYS.map(optionSpec))
+      expect(stdout.includes(`\n  --${spec.name} `), spec.name).toBe(spec.isHidden !== true);
   });
 
   test.for([
