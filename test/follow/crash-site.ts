@@ -156,7 +156,7 @@ export class CrashSite {
   /** Returns the newest revision that `backup list` shows, as the page tells the operator to find it. */
   findListedRevision(): string | undefined {
     const { output } = this.#runShell(`etcd-mesos backup list --config ${this.config}`);
-    const ends = output.matchAll(/can be restored: .*?(\d+) \(\S+\)$/gm);
+    const ends = output.matchAll(/can be restored: .*?(\d+) \([^)]+\)$/gm);
     return Array.from(ends, ([, revision]) => Number(revision))
       .sort((one, other) => other - one)[0]
       ?.toString();

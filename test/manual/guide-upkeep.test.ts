@@ -22,7 +22,9 @@ test('docs/undo.md, and the commands of the pages for access and for corruption'
   operator.places.set(' 554', ` ${revision}`).set(' 555', ` ${revision + 1}`);
   // test/kubernetes/snapshot-file.test.ts runs the others.
   await operator.follow(
-    ...commandBlocks('docs/undo.md').filter(({ commands }) => !commands.includes('--snapshot')),
+    ...commandBlocks('docs/undo.md').filter(
+      ({ mark, commands }) => mark !== 'not tested' && !commands.includes('--snapshot'),
+    ),
   );
   expect(await keys()).toBe(before);
   await expectServed(operator, ETCDCTL, 'later');
