@@ -38,6 +38,7 @@ export class SpoolKeeper {
   #isClosed = false;
   #storage: SpoolStorage | null = null;
   #bookmark: Bookmark | null = null;
+  #refreshBookmark = (): void => {};
   #saved = { content: '', atMs: Number.NEGATIVE_INFINITY };
   #saving: Promise<void> | null = null;
 
@@ -62,7 +63,10 @@ export class SpoolKeeper {
     const epoch = { archiveId, epoch: cluster.epoch, clusterId };
 
     if (this.#holder?.aborted === false) {
-      this.#bookmark = createBookmark(epoch, cluster, first.view(), clock.wallMs()) ?? this.#bookmark;
+      this.#refreshBookmark = (): void => {
+        this.#bookmark = createBookmark(epoch, cluster, first.view(), clock.wallMs()) ?? this.#bookmark;
+      };
+      this.#refreshBookmark();
       if (clock.monotonicMs() - this.#saved.atMs >= BOOKMARK_MS) void this.#save();
     } else if (first.isAway && revision > 0n && !this.#lacksLog && archiveId !== access.givenUp) {
       this.#spooling ??= this.#startSpooling(epoch, revision);
@@ -87,14 +91,20 @@ export class SpoolKeeper {
     }
   }
 
+  /** Saves the bookmark at once, so that the loss of what has been archived by now can be named. Never rejects. */
+  async saveBookmark(): Promise<void> {
+    if (this.#holder?.aborted === false) this.#refreshBookmark();
+    await this.#saving;
+    await this.#save();
+  }
+
   /** Never rejects. */
   async close(): Promise<void> {
     const { clock, log } = this.#shared;
     this.#isClosed = true;
     const finish = async (): Promise<void> => {
       await this.#stopSpooling();
-      await this.#saving;
-      await this.#save();
+      await this.saveBookmark();
     };
 
     await withDeadline(clock, FLUSH_MS_MAX, NEVER, finish).catch(() =>
@@ -192,5 +202,6 @@ function createBookmark(
   const copied = copy?.state === 'following' ? BigInt(copy.copiedRevision) : 0n;
   const isCopyBehind = copy !== undefined && copied > 0n && copied < BigInt(archivedRevision);
   const [revision, behindMs] = isCopyBehind ? [copy.copiedRevision, copy.lagMs] : [archivedRevision, lagMs];
-  return { ...epoch, revision, atMs: Math.floor(nowMs - behindMs - LATE_MS), position };
+  const archived = isCopyBehind ? archivedRevision : undefined;
+  return { ...epoch, revision, archived, atMs: Math.floor(nowMs - behindMs - LATE_MS), position };
 }

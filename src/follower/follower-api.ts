@@ -20,6 +20,8 @@ import { FOLLOWER_HEADER } from '../protocol/api/token-header.ts';
 
 export interface FollowerApiOptions {
   readonly view: () => FollowerStatus;
+  /** Never rejects. */
+  readonly saveBookmark: () => Promise<void>;
   readonly fulls: FullRequests;
   readonly metrics: MetricRegistry<FollowerStatus>;
   readonly gate: Gate;
@@ -29,7 +31,7 @@ export interface FollowerApiOptions {
 
 /** The HTTP API of `backup follow`. */
 export function createFollowerApi(options: FollowerApiOptions): Hono<ApiEnvironment> {
-  const { view, fulls, metrics, gate, auditLog, log } = options;
+  const { view, saveBookmark, fulls, metrics, gate, auditLog, log } = options;
   const routes: readonly ApiRoute[] = [
     status('/', 'this list', (context) => json(context, { routes: routes.map(describeRoute) })),
     status('/v1/liveness', 'whether this process is alive', (context) =>
@@ -47,6 +49,8 @@ export function createFollowerApi(options: FollowerApiOptions): Hono<ApiEnvironm
   app.use(async (context, next) => {
     await next();
     context.header(FOLLOWER_HEADER, 'true');
+    // A revision that somebody was told is archived must be known after a crash, so that its loss is named (rule F9).
+    if ([FOLLOWER_PATH, '/v1/backup'].includes(context.req.path)) await saveBookmark();
   });
   mountRoutes(app, routes, gate);
   reportErrors(app, log);

@@ -52,6 +52,7 @@ import { WriterSession } from './writer-session.ts';
 const RETRY_FIRST_MS = 500;
 const RETRY_MAX_MS = 10_000;
 const CHECK_MS = 100;
+const BOOKMARK_MS_MAX = 500;
 /** No sign of life has this epoch. */
 const NO_EPOCH = 0;
 
@@ -128,6 +129,15 @@ export class Follower {
       usersProblem: session?.usersProblem ?? null,
       isTooLargeToHash: cluster.isTooLargeToHash,
     };
+  }
+
+  /** A disk that hangs must not keep the status from answering. Never rejects. */
+  async saveBookmark(): Promise<void> {
+    const saved = this.#session?.upkeep.archive.role.spool.saveBookmark();
+    const { signal } = new AbortController();
+    await withDeadline(this.#context.clock, BOOKMARK_MS_MAX, signal, async () => await saved).catch(
+      () => undefined,
+    );
   }
 
   facts(): FollowerFacts {
@@ -243,6 +253,8 @@ export class Follower {
       }
     }
     if (this.#unlocked.session !== null) return await this.#unlocked.stopSession(signal);
+
+    await this.#unlocked.lookForLosses(archive, signal);
     await this.#awaitCluster(() => cluster.present, signal);
   }
 

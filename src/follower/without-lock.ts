@@ -1,15 +1,20 @@
 import { ARCHIVER_LIMITS } from '../backup/archiver/archiver-limits.ts';
 import { reportIfUnresponsive } from '../backup/archiver/store-retry.ts';
 import { isKeyError } from '../backup/errors.ts';
+import type { Archive } from '../backup/log/archive.ts';
 import { ArchiveStoreError } from '../backup/store/store-port.ts';
-import { DeadlineError } from '../base/deadline.ts';
+import { DeadlineError, withDeadline } from '../base/deadline.ts';
 import { CodedError, describeError, hasCode } from '../base/errors.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
 import type { FollowerMemory } from './follower-memory.ts';
 import { FollowError, type FollowerContext } from './follower-ports.ts';
 import { NOTHING_ARCHIVED } from './follower-status.ts';
+import { findKnownLosses } from './known-losses.ts';
 import { LeftSpool } from './left-spool.ts';
 import { UnlockedSession } from './unlocked-session.ts';
+
+/** If etcd is back meanwhile, the backups wait this long at most. */
+const LOOK_MS_MAX = 10_000;
 
 /** A follower that is not the writer: why it waits, and what it does meanwhile. */
 export class WithoutLock {
@@ -24,6 +29,7 @@ export class WithoutLock {
   readonly #memory: FollowerMemory;
   /** When the attempt began that has found the store away. */
   #awaySinceMs = 0;
+  #losses: PublishedArchive['lastSurvey'] = null;
 
   constructor(context: FollowerContext, memory: FollowerMemory) {
     this.#context = context;
@@ -42,6 +48,7 @@ export class WithoutLock {
       ...named,
       ...this.wait,
       ...NOTHING_ARCHIVED,
+      ...(this.wait.state === 'no-member' && { lastSurvey: this.#losses }),
       ...this.spool.view(),
       ...this.session?.view(),
       lagMs,
@@ -51,6 +58,21 @@ export class WithoutLock {
   async beginAttempt(signal: AbortSignal): Promise<void> {
     if (this.wait.state !== 'away') this.#awaySinceMs = this.#context.clock.monotonicMs();
     await this.spool.look(signal);
+  }
+
+  /** Call it before a wait for etcd. The view has the result during that wait. Never rejects. */
+  async lookForLosses(archive: Archive, signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#context;
+    const atMs = clock.wallMs();
+
+    const damage = await withDeadline(clock, LOOK_MS_MAX, signal, (within) =>
+      findKnownLosses(this.#context, archive, within),
+    ).catch((error: unknown) => {
+      log.debug('cannot look for losses', { problem: describeError(error) });
+      return [];
+    });
+    this.#losses =
+      damage.length === 0 ? null : { atMs, problem: null, damage: [...damage], reachesPresent: null };
   }
 
   /** Waits for the first location. A mount that hangs never fails, so it counts as away while it is silent. */

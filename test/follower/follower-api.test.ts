@@ -13,6 +13,7 @@ const metrics = createRegistry(FOLLOWER_SERIES);
 
 async function ask(changes: Partial<FollowerView>, path: string, init: RequestInit = {}): Promise<Response> {
   const api = createFollowerApi({
+    saveBookmark: () => Promise.resolve(),
     view: () => sampleFollower(changes),
     fulls: NO_FULLS,
     metrics,

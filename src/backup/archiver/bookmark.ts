@@ -15,6 +15,8 @@ const bookmarkSchema = z.object({
   clusterId: z.string(),
   /** The log has at least reached this revision. */
   revision: uint64Text,
+  /** What the first location had, if the second was behind. */
+  archived: uint64Text.optional(),
   /** No later revision was written before this time. */
   atMs: z.number(),
   /** A follower's. */

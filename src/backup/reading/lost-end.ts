@@ -6,16 +6,18 @@ import type { Archive } from '../log/archive.ts';
 import { comparePositions, describePosition, type Position, readEpochEnds } from '../restore/epoch-ends.ts';
 import { boundedStore } from '../store/bounded-store.ts';
 import { SILENCE_MS } from './locations.ts';
-import type { Backups } from './open-backups.ts';
+import type { Source } from './open-backups.ts';
 
 /*
  * A log that has lost its newest segments looks whole, and so does an older copy of a location. Only the catalogue and the
  * service's bookmark say how far it went (rule F9).
  */
 
+type Read = Pick<Source, 'archive' | 'spool' | 'ends'>;
+
 /** Returns the newest revision that is known to have been archived, if no open location or spool has it. */
 export async function findLostEnd(
-  { chosen, all, clock }: Pick<Backups, 'chosen' | 'all' | 'clock'>,
+  { chosen, all, clock }: { readonly chosen: Read; readonly all: readonly Read[]; readonly clock: Clock },
   bookmarks: readonly Bookmark[],
   signal: AbortSignal,
 ): Promise<Position | null> {
@@ -23,7 +25,7 @@ export async function findLostEnd(
   const catalogued = await readEach(archives, readCataloguedEnds, clock, signal);
   const bookmarked = bookmarks
     .filter(({ archiveId }) => archiveId === chosen.archive.id)
-    .map(({ epoch, revision }) => ({ epoch, revision: BigInt(revision) }));
+    .map(({ epoch, revision, archived = revision }) => ({ epoch, revision: BigInt(archived) }));
 
   const recorded = [...catalogued, ...bookmarked].sort(comparePositions).at(-1);
   if (recorded === undefined) return null;

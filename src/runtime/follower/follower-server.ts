@@ -39,6 +39,7 @@ export async function startFollowerServer(
     assessFollower(follower.view(), [...findings(), ...security.warnings()]);
   const app = createFollowerApi({
     view: status,
+    saveBookmark: () => follower.saveBookmark(),
     fulls: createFullRequests({ clock, fullNow: (reason) => follower.fullNow(reason) }),
     metrics: createRegistry(FOLLOWER_SERIES),
     gate: { policy: async () => ({ ...(await security.policy()), server: 'follower' }), audit },

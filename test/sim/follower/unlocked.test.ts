@@ -255,3 +255,26 @@ test('a clone of a living writer does not feed the second location', async () =>
   expect(clone.follower?.view().archive.copy?.problem).toContain('another follower writes there');
   expect(site.status).toMatchObject({ healthy: true, warnings: [] });
 });
+
+test('a follower that starts without etcd names the reported writes that an older first location lacks', async () => {
+  const site = await Site.start();
+  const { world, writer } = site;
+  const revert = world.archive.remember();
+  await world.run(2_000, 5);
+  await world.runUntil(
+    'the writes',
+    () => site.status.archive.archivedRevision === String(world.etcd.revision),
+    5_000,
+  );
+
+  await world.clock.during(writer.follower?.saveBookmark() ?? expect.unreachable());
+  const reported = site.status.archive.archivedRevision;
+  writer.kill();
+  revert();
+  for (const member of world.etcd.members) world.etcd.restart(member, null);
+  writer.start();
+  await world.run(60_000);
+
+  const message = expect.stringMatching(`revision ${reported}.* was archived`);
+  expect(site.status.warnings).toContainEqual(expect.objectContaining({ code: 'archive-damaged', message }));
+});
