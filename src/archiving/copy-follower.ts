@@ -35,8 +35,12 @@ export class CopyFollower {
   readonly #first: Role;
   #state: 'starting' | 'following' = 'starting';
   #copier: Copier | null = null;
-  #upkeep: { readonly epoch: number; readonly pass: UpkeepPass; readonly stop: AbortController } | null =
-    null;
+  #upkeep: {
+    readonly epoch: number;
+    readonly pass: UpkeepPass;
+    readonly stop: AbortController;
+    readonly signal: AbortSignal;
+  } | null = null;
   readonly #damage = new Set<string>();
   #news = { full: false, damage: false };
 
@@ -125,7 +129,7 @@ export class CopyFollower {
       askForFull(this.#keeper.shared, 'the second backup location has met damage in the archive');
     if (current === null || current.revision === 0n) return;
 
-    const isKept = this.#upkeep?.epoch === current.epoch.document.epoch && !this.#upkeep.stop.signal.aborted;
+    const isKept = this.#upkeep?.epoch === current.epoch.document.epoch && !this.#upkeep.signal.aborted;
     if (!isKept) this.#startUpkeep(to, current.epoch, signal);
     if (!isKept || news.full) this.#upkeep?.pass.noteCopied(current.newestFull ?? null);
   }
@@ -135,7 +139,8 @@ export class CopyFollower {
     const { clock, log: logger } = shared;
     this.#upkeep?.stop.abort();
     const stop = new AbortController();
-    ended.addEventListener('abort', () => stop.abort(), { once: true, signal: stop.signal });
+    // The turn may have ended during the copying, and then no listener would hear of it.
+    const signal = AbortSignal.any([ended, stop.signal]);
 
     const pass = new UpkeepPass({
       source: null,
@@ -145,10 +150,10 @@ export class CopyFollower {
       onFailedTest: () => askForFull(shared, 'a test restore of the second backup location has failed'),
       clock,
       logger,
-      closed: stop.signal,
+      closed: signal,
     });
-    this.#upkeep = { epoch: epoch.document.epoch, pass, stop };
-    void pass.run(stop.signal);
+    this.#upkeep = { epoch: epoch.document.epoch, pass, stop, signal };
+    void pass.run(signal);
   }
 
   readonly #onDamage = (problem: string): void => {

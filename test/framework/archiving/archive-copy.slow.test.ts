@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { PlaceAccess } from '../../../src/archiving/archive-access.ts';
 import { archiveWarningsOf } from '../../../src/archiving/archive-warnings.ts';
 import { testOldBackups } from '../../../src/backup/catalogue/test-results.ts';
+import { REPORTS_PREFIX } from '../../../src/backup/format/object-keys.ts';
 import { openArchive } from '../../../src/backup/log/archive.ts';
 import { createTurns, serialStore } from '../../../src/backup/store/serial-store.ts';
 import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
@@ -106,6 +107,22 @@ test('the copy follows the archive within seconds, and is tested at once', async
   expect(await meaningOf(await openArchive(second, ANY, never))).toEqual(
     await meaningOf(await openArchive(store, ANY, never)),
   );
+});
+
+test('a stop just as the first copying ends leaves nothing running', async () => {
+  const { clock, store, second, kept, until } = setUp();
+  const listed = store.list.bind(store);
+  // The reports are the last that a copying reads.
+  const list: ArchiveStore['list'] = async function* (prefix, options) {
+    yield* listed(prefix, options);
+    if (prefix === REPORTS_PREFIX && fullsIn(second).length > 0) kept.stop.abort();
+  };
+  Object.assign(store, { list });
+
+  await until(() => kept.stop.signal.aborted);
+  await clock.advance(10 * MINUTE_MS);
+
+  expect(clock.pending).toBe(0);
 });
 
 test.for(['fails', 'hangs'])(
