@@ -2,6 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, type TestContext, test, vi } from 'vitest';
 import { commandWithRaise } from '../../src/cli/backup/restore-command.ts';
+import { noteCircumstances } from '../../src/cli/common/advised-options.ts';
 import { applyDirectory } from '../../src/cli/common/directory-defaults.ts';
 import { pathOf } from '../../src/cli/common/directory-uses.ts';
 import { variableOf } from '../../src/protocol/options/options.ts';
@@ -229,6 +230,9 @@ test('a restore for other hosts spells out the key that a variable names', async
   const printed = commandWithRaise(running, { kind: 'head' }, { epoch: 1, revision: 5n }, 9n);
   expect(printed).toContain(`--archive ${OURS} --key-file /key`);
 });
+
+// Other files share this module.
+afterEach(() => noteCircumstances({ isFollower: false }));
 
 describe('backup undo', () => {
   const line = 'backup undo /key --to=1';

@@ -121,6 +121,9 @@ const paths = below(await programOf())
 const WITHOUT = paths.filter((path) => /^(local|run-member|control-plane)/.test(path));
 const special = [...TAKEN.keys(), ...AS_SCHEDULER, ...WITHOUT, 'backup undo', 'backup copy'];
 
+// Other files share this module.
+afterEach(() => noteCircumstances({ isFollower: false }));
+
 describe('with --config', () => {
   test('every command has a row, and every row a command', async () => {
     const program = await programOf();
@@ -329,7 +332,6 @@ describe('with a follower’s directory', () => {
     'api-token-file': '/token',
   };
   writeFileSync(join(config, 'follower.json'), JSON.stringify(options));
-  afterEach(() => noteCircumstances({ isFollower: false }));
 
   test.for<[string, object]>([
     ['backup now', { scheduler: 'http://127.0.0.1:5', tokenFile: '/token' }],
