@@ -66,7 +66,9 @@ async function hasEvents(
   for await (const response of client.watchAll(first.modRevision - 1n, signal)) {
     const { compactRevision, isFragment } = response;
     if (compactRevision > 0n) {
-      const kept = events.filter(({ modRevision }) => modRevision > compactRevision);
+      // A follower's client also refuses a watch that begins at the compaction, so each try must leave out more.
+      const leftOut = laterOf(compactRevision, first.modRevision);
+      const kept = events.filter(({ modRevision }) => modRevision > leftOut);
       return await hasEvents(client, kept, signal);
     }
 

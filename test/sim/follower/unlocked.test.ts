@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { assessFollower } from '../../../src/follower/follower-status.ts';
 import type { FollowerStatus } from '../../../src/protocol/api/follower-status.ts';
 import type { SimArchive } from '../sim-archive.ts';
-import { restoreUnseen } from './etcd-events.ts';
+import { compact, restoreUnseen } from './etcd-events.ts';
 import type { FollowerProcess } from './follower-process.ts';
 import { FollowerWorld } from './follower-world.ts';
 import { endOutages, endProcess, FEED_MS, OUTAGES } from './outage-faults.ts';
@@ -277,4 +277,15 @@ test('a follower that starts without etcd names the reported writes that an olde
 
   const message = expect.stringMatching(`revision ${reported}.* was archived`);
   expect(site.status.warnings).toContainEqual(expect.objectContaining({ code: 'archive-damaged', message }));
+});
+
+test('a compaction among the last copied revisions does not keep the second location from being fed', async () => {
+  const site = await Site.start();
+  const { world } = site;
+  await site.stopInOutage('full', 'stop');
+  compact(world, world.etcd.revision - 5);
+
+  await site.startAndWrite();
+
+  await site.expectEnd(site.copy);
 });
