@@ -12,6 +12,7 @@ export type SimCommand =
       readonly scenario: ScenarioName;
       readonly fault: string | undefined;
       readonly disaster: DisasterName | undefined;
+      readonly skippedDraws: number | undefined;
       readonly storage: SimStorage;
       readonly mutant: string | null;
       /** Prints the story (the simulation's event log) during the run. */
@@ -45,6 +46,7 @@ npm run sim -- --mutants [--mutant NAME]... [--seeds N]   plant bugs: each must 
     --mutant NAME                        with --seed: plant this bug in the run
     --fault NAME                         with --seed: inject only this fault
     --disaster NAME                      with --seed and --scenario disasters: use this disaster
+    --skip-draws N                       with --seed: give the network other delays once the cluster has formed
     --save-seeds                         with --mutants: save the seeds that detect them
     --jobs N                             number of processes (one per core)`;
 
@@ -83,13 +85,14 @@ export function parseSimArguments(args: readonly string[]): SimCommand {
       scenario,
       fault,
       disaster: disasterOf(given.disaster, scenario),
+      skippedDraws: parseInteger('--skip-draws', given['skip-draws'], 1, SEED_MAX) ?? undefined,
       storage,
       mutant: names[0] ?? null,
       story: story || trace,
       trace,
     };
   }
-  assertAbsent(given, 'requires --seed', ['story', 'trace', 'fault', 'disaster']);
+  assertAbsent(given, 'requires --seed', ['story', 'trace', 'fault', 'disaster', 'skip-draws']);
   if (given.mutants === true || names.length > 0) {
     assertAbsent(given, 'cannot be combined with --mutants', [
       'from',
@@ -129,6 +132,7 @@ function parsed(args: readonly string[]) {
         scenario: { type: 'string' },
         fault: { type: 'string' },
         disaster: { type: 'string' },
+        'skip-draws': { type: 'string' },
         storage: { type: 'string' },
         'until-failure': { type: 'boolean' },
         mutants: { type: 'boolean' },

@@ -66,6 +66,7 @@ test.each([
   },
   {
     seed: 32_093,
+    skippedDraws: 1,
     discovery: 'a new member is condemned while the next is being added',
     situation: [
       /etcd-1 has caught up with the leader/,
@@ -79,6 +80,7 @@ test.each([
   },
   {
     seed: 32_669,
+    skippedDraws: 1,
     discovery: 'the quorum is lost before a learner is filled',
     situation: [
       /starts \(join\)/,
@@ -109,8 +111,8 @@ test.each([
       /done replacing the learner of \S+ on \S+ which is not a voter yet/,
     ],
   },
-])('only damaged members are replaced if $discovery', async ({ seed, situation }) => {
-  await expectSituation({ seed, scenario: 'damage' }, situation);
+])('only damaged members are replaced if $discovery', async ({ seed, skippedDraws, situation }) => {
+  await expectSituation({ seed, skippedDraws, scenario: 'damage' }, situation);
 });
 
 test('a damaged member that boots first after a power cut does not keep the intact ones down', async () => {

@@ -43,14 +43,14 @@ async function run(command: SimCommand): Promise<number> {
 }
 
 async function runOne(command: SimCommand & { kind: 'one' }): Promise<number> {
-  const { seed, scenario, fault, disaster, storage, mutant, story, trace } = command;
+  const { seed, scenario, fault, disaster, skippedDraws, storage, mutant, story, trace } = command;
   process.once('SIGINT', () => process.exit(SIGNALS.SIGINT));
   if (mutant !== null) preparePlanting();
   const { runSeed } = await import('./run-seed.ts');
   plant(mutant);
   if (story) print(STORY_HEADER);
   const report = await runSeed(
-    { seed, scenario, fault, disaster, storage, mutant },
+    { seed, scenario, fault, disaster, skippedDraws, storage, mutant },
     { debug: trace, ...(story ? { onLine: print } : {}) },
   );
   print(report.failure === null ? summary(report) : explain(story ? { ...report, tail: [] } : report));

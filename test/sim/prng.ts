@@ -29,7 +29,7 @@ export function createChance(seed: number): Chance {
   const stream = (name: string): RandomStream => {
     const known = streams.get(name);
     if (known !== undefined) return known;
-    const created = createStream(hash32(`${seed}/${name}`));
+    const created = streamOf(sfc32(hash32(`${seed}/${name}`)));
     streams.set(name, created);
     return created;
   };
@@ -42,8 +42,20 @@ export function createChance(seed: number): Chance {
   };
 }
 
-function createStream(seed: number): RandomStream {
-  const next = sfc32(seed);
+/** By this draw of the network, a cluster has formed and has its leader. */
+const SKIPPING_AT = 730;
+
+/** Gives the same numbers at first, and then leaves some out. */
+export function skipping(random: RandomStream, skippedDraws: number): RandomStream {
+  let draws = 0;
+  return streamOf(() => {
+    draws += 1;
+    if (draws === SKIPPING_AT) for (let left = skippedDraws; left > 0; left -= 1) random.next();
+    return random.next();
+  });
+}
+
+function streamOf(next: () => number): RandomStream {
   const integer = (low: number, high: number) => low + Math.floor(next() * (high - low + 1));
   return {
     next,

@@ -1,4 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { createChance } from './prng.ts';
+import { separate, waitFor } from './recovery/disaster.ts';
 import { formCluster, HEALTHY_WITHIN_MS, isHealthy } from './settling.ts';
 import { createWorld } from './world.ts';
 
@@ -56,4 +58,27 @@ test('nothing waits for the volume of a member whose agent is marked gone during
   await world.markGone(world.loseHost(world.seatHosts()[0] ?? ''));
   await world.runUntil('the verdict', () => world.outlook()?.state === 'stuck', HEALTHY_WITHIN_MS);
   expect(world.blocked().map(({ code }) => code)).not.toContain('waits-for-volume');
+});
+
+test('`recover` does not wait for the volume of a task that has just ended', async () => {
+  const world = createWorld({ seed: 1, size: 3, hosts: 6, latencyMs: 1, debug: false });
+  onTestFinished(world.end);
+  await formCluster(world, 6_000);
+  const [silent = '', ended = ''] = world.seatHosts();
+  const tells = (pattern: RegExp): boolean => world.story.lines().some((line) => pattern.test(line));
+
+  world.killSupervisor(ended, { orphan: false });
+  await waitFor(world, () => tells(/its task has terminated/), HEALTHY_WITHIN_MS);
+  const stage = { world, say: () => undefined, random: createChance(1).stream('stage') };
+  separate(stage, [silent, ended], [world.masterHost, ...world.schedulerHosts]);
+  await world.run(18_000);
+
+  const unreachable = world.outlook()?.members.filter(({ fate }) => fate === 'unreachable') ?? [];
+  const hostsOff = unreachable.map(({ hostname }) => hostname);
+  expect(hostsOff).toHaveLength(1);
+  const approval = { by: 'operator', outage: null, source: null, mayDropAuthentication: false };
+  world.send({ kind: 'recover', ...approval, hostsOff });
+
+  await world.runUntil('the recovery', () => world.epochs.recoveries > 0, 60_000);
+  expect(tells(/placed on .* the task has terminated, and its volume may return/)).toBe(true);
 });

@@ -28,17 +28,20 @@ export interface RunSpec {
   readonly fault?: string | undefined;
   /** For `disasters`: the disaster to use in place of the one that the seed picks. */
   readonly disaster?: DisasterName | undefined;
+  readonly skippedDraws?: number | undefined;
   readonly storage: SimStorage;
   /** The name of the planted bug. */
   readonly mutant: string | null;
 }
 
-export function replayOf({ seed, scenario = 'faults', fault, disaster, storage, mutant }: RunSpec): string {
+export function replayOf(spec: RunSpec): string {
+  const { seed, scenario = 'faults', fault, disaster, skippedDraws, storage, mutant } = spec;
   const flags = [
     `--seed ${seed}`,
     ...(scenario === 'faults' ? [] : [`--scenario ${scenario}`]),
     ...(fault === undefined ? [] : [`--fault '${fault}'`]),
     ...(disaster === undefined ? [] : [`--disaster ${disaster}`]),
+    ...(skippedDraws === undefined ? [] : [`--skip-draws ${skippedDraws}`]),
     ...(storage === 'persistent' ? [] : [`--storage ${storage}`]),
     ...(mutant === null ? [] : [`--mutant ${mutant}`]),
     '--story',

@@ -70,6 +70,8 @@ export interface ScenarioOptions {
   readonly fault?: string | undefined;
   /** For `disasters`: keeps a seed's disaster when others are added to the list. */
   readonly disaster?: DisasterName | undefined;
+  /** Gives the network other delays once the cluster has formed. That finds a situation again which a seed has begun to miss. */
+  readonly skippedDraws?: number | undefined;
   readonly debug?: boolean;
   readonly onLine?: (line: string) => void;
 }
@@ -98,6 +100,7 @@ export async function runScenario(options: ScenarioOptions): Promise<Outcome> {
   const world = createWorld({
     ...script.world,
     seed: options.seed,
+    skippedDraws: options.skippedDraws,
     ...(options.storage === undefined ? {} : { storage: options.storage }),
     debug: options.debug === true,
     ...(options.onLine === undefined ? {} : { onLine: options.onLine }),

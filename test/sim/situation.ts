@@ -8,7 +8,7 @@ import { type Outcome, runScenario } from './scenario.ts';
  * @param situation patterns that the story must match one after the other. Its columns are separated by one space.
  */
 export async function expectSituation(
-  run: Pick<RunSpec, 'seed' | 'scenario' | 'disaster'>,
+  run: Pick<RunSpec, 'seed' | 'scenario' | 'disaster' | 'skippedDraws'>,
   situation: readonly RegExp[],
 ): Promise<Outcome> {
   const spec: RunSpec = { ...run, storage: 'persistent', mutant: null };
@@ -24,7 +24,7 @@ export async function expectSituation(
         `seed ${run.seed} passes, but its story lacks ${pattern} after ${previous}`,
         replay,
         'If the situation still occurs in other words or on other members, adapt the pattern.',
-        'Otherwise find a seed that reaches it, or script it as in test/sim/repairs.test.ts.',
+        'Otherwise find a seed or a --skip-draws that reaches it, or script it as in test/sim/repairs.test.ts.',
       ];
       throw new Error(lines.join('\n'));
     }

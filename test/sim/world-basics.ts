@@ -1,7 +1,7 @@
 import type { RecoveryPorts } from '../../src/framework/recovery/recovery-ports.ts';
 import type { KeyStore } from './model-store.ts';
 import { createNetwork, type Network } from './network.ts';
-import { type Chance, createChance } from './prng.ts';
+import { type Chance, createChance, skipping } from './prng.ts';
 import { onSickHost, type SickHost } from './sick-host.ts';
 import { describeAgent, type SimOptions, type SimStorage } from './sim-config.ts';
 import { createStateInFile, createStateInZooKeeper, type SimState } from './sim-state.ts';
@@ -11,6 +11,7 @@ import { createVirtualClock, type VirtualClock } from './virtual-clock.ts';
 
 export interface WorldOptions {
   readonly seed: number;
+  readonly skippedDraws?: number | undefined;
   readonly size: number;
   /** Number of agents. */
   readonly hosts: number;
@@ -70,7 +71,8 @@ export function createWorldBasics(options: WorldOptions): WorldBasics {
     debug: options.debug,
     ...(options.onLine === undefined ? {} : { onLine: options.onLine }),
   });
-  const network = createNetwork({ clock, random: chance.stream('network'), latencyMs: options.latencyMs });
+  const delays = skipping(chance.stream('network'), options.skippedDraws ?? 0);
+  const network = createNetwork({ clock, random: delays, latencyMs: options.latencyMs });
   const hosts = Array.from({ length: options.hosts }, (_, index) => `10.0.0.${index + 1}`);
   const hostnameOf = (host: string): string => describeAgent(host, hosts.indexOf(host), storage).hostname;
   const sickHost: SickHost = { skewMs: 0, store: 'works' };

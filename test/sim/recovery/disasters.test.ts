@@ -61,15 +61,6 @@ test('a member that a scale-down was removing is not awaited once its agent is g
   expect(story.filter((line) => line.includes('agent-2.example counts as switched off'))).toEqual([]);
 });
 
-test('`recover` does not wait for the volume of a task that an update has just ended', async () => {
-  await expectSituation({ scenario: 'disasters', disaster: 'false-host-off', seed: 7_300_444 }, [
-    /etcd-1: its task is being stopped the update/,
-    /etcd-1: its task has terminated TASK_KILLED/,
-    /the recovery from a lost quorum has begun by operator/,
-    /etcd-1: placed on .* the task has terminated, and its volume may return/,
-  ]);
-});
-
 // Stopped members tell no member list, and two disks from before a finished scale-up would form a second cluster.
 test('two members that are left of an unfinished scale-up serve again once the advice is followed', async () => {
   const { story } = await expectSituation(
