@@ -53,20 +53,21 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
   ([, binary]) => {
     streamClientContract(async () => await startSubject(binary));
 
-    test('a port without HTTP, as that of K3s, shows the state of the users', async (context) => {
-      const [httpPort] = await freePorts(1);
-      const flags = [`--listen-client-http-urls=http://127.0.0.1:${httpPort}`];
-      const { minor, patch } = binary.version;
-      context.skip(minor === 4 && patch < 26, 'this etcd lacks the flag');
-      const etcd = await startExternalCluster(context, binary, { flags });
-      const client = createStreamClient({ url: etcd.url }, clock, createHttpTransport());
-      context.onTestFinished(() => client.close());
+    const { minor, patch } = binary.version;
+    const hasHttpFlag = minor > 4 || patch >= 26;
+    if (hasHttpFlag)
+      test('a port without HTTP, as that of K3s, shows the state of the users', async (context) => {
+        const [httpPort] = await freePorts(1);
+        const flags = [`--listen-client-http-urls=http://127.0.0.1:${httpPort}`];
+        const etcd = await startExternalCluster(context, binary, { flags });
+        const client = createStreamClient({ url: etcd.url }, clock, createHttpTransport());
+        context.onTestFinished(() => client.close());
 
-      await etcd.run('role add reader');
+        await etcd.run('role add reader');
 
-      if (minor === 4) await expect(client.authState(never)).rejects.toThrow('serves no HTTP');
-      else expect(await client.authState(never)).toEqual({ isEnabled: false, revision: 2n });
-    });
+        if (minor === 4) await expect(client.authState(never)).rejects.toThrow('serves no HTTP');
+        else expect(await client.authState(never)).toEqual({ isEnabled: false, revision: 2n });
+      });
 
     test('adding a user triggers a full backup', async () => {
       const subject = await startSubject(binary);

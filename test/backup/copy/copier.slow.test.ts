@@ -368,9 +368,9 @@ describe('a copier leaves alone', () => {
   });
 });
 
-test.runIf(TESTED_FORMAT === 1)(
-  'a copy of an old archive has the compact format, and is much smaller',
-  async () => {
+// Only the suite `format-1` can write such an archive, and elsewhere this is no skipped test.
+if (TESTED_FORMAT === 1)
+  test('a copy of an old archive has the compact format, and is much smaller', async () => {
     const [store, to] = [
       createMemoryArchiveStore({ grows: false }),
       createMemoryArchiveStore({ grows: false }),
@@ -386,5 +386,4 @@ test.runIf(TESTED_FORMAT === 1)(
     const [epoch = history.epoch] = await listEpochs(archive, never);
     expect((await findLogEnd(archive, epoch, never)).header?.version).toBe(3);
     expect((await listFulls(archive, epoch, never)).map(({ document }) => document.version)).toEqual([3]);
-  },
-);
+  });
