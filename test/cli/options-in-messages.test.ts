@@ -6,7 +6,7 @@ import { addPackageUpdate } from '../../src/cli/dcos/package-update.ts';
 import { OPTION_KEYS, optionSpec } from '../../src/protocol/options/options.ts';
 import { parse, readProject } from '../tidy/project-files.ts';
 
-/** Flags in our messages that belong to etcd, etcdctl, kube-apiserver, kubectl, dcos, systemctl, tar, zstd or Mesos. */
+/** Flags in our messages that belong to etcd, etcdctl, kube-apiserver, kubectl, Helm, dcos, systemctl, tar, zstd or Mesos. */
 const OTHER_OPTIONS = [
   '--agent_ping_timeout',
   '--all-namespaces',
@@ -31,6 +31,7 @@ const OTHER_OPTIONS = [
   '--no-switch_user',
   '--now',
   '--output',
+  '--take-ownership',
   '--trusted-ca-file',
   '--wipe',
 ];

@@ -181,7 +181,7 @@ describe('edits', () => {
 
     expect(await proposed(steps)).toEqual(['--object deployment/shop/web --to 1 --overwrite']);
     expect(await textOf(steps)).toMatch(
-      /revision 4 \(back to an earlier value\)\n.*\n\n.*revision 3 \(undone already\)/,
+      /revision 4 \(back to an earlier value\)\n\n.*revision 3 \(undone already\)/,
     );
   });
 
@@ -202,7 +202,7 @@ describe('edits', () => {
       put(30, WEB, version(3, 1, 10)),
     ]);
 
-    expect(text).toMatch(/\(back to an earlier value\)\n.*\n\n.*\(undone already\)/);
+    expect(text).toMatch(/\(back to an earlier value\)\n\n.*\(undone already\)/);
     expect(text).not.toContain('backup undo');
   });
 
