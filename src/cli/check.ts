@@ -2,10 +2,6 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import type { Command } from 'commander';
 import type { Configuration } from '../assessment/advice.ts';
-import { highlight, statusLine } from '../assessment/phrase.ts';
-import { sentences } from '../base/message.ts';
-import { printable } from '../base/printable-text.ts';
-import type { SetupCheck } from '../install/check/check-line.ts';
 import { ADMIN_TOKEN_FILE } from '../protocol/options/directory-options.ts';
 import { configFileOf } from '../protocol/options/option-sources.ts';
 import { isFollowerDirectory } from '../runtime/follower/follower-config.ts';
@@ -15,12 +11,9 @@ import { endDespiteHungFiles } from '../runtime/machine/hung-files.ts';
 import { admitDoubts } from '../runtime/option-doubts.ts';
 import { isDirectory } from '../runtime/scheduler/config-file.ts';
 import { noteCircumstances } from './common/advised-options.ts';
-import type { Paint } from './common/colours.ts';
+import { renderSetupCheck } from './common/check-text.ts';
 import { printNote, printResult } from './common/output.ts';
-import { applyLines, readConfiguration } from './common/reader.ts';
-import { labelledLines, textOf } from './common/text-layout.ts';
-
-const TONES = { passed: 'good', warning: 'warning', unknown: 'warning', failed: 'bad' } as const;
+import { readConfiguration } from './common/reader.ts';
 
 export function register(command: Command): void {
   command
@@ -52,20 +45,4 @@ export function register(command: Command): void {
 function findDirectoryToEdit(directory: string): Configuration {
   if (existsSync(path.join(directory, ADMIN_TOKEN_FILE))) return readConfiguration(directory);
   return { kind: 'directory', directory: 'DIRECTORY' };
-}
-
-export function renderSetupCheck({ lines }: SetupCheck, paint: Paint): string {
-  const rows = lines.map(({ topic, result, observed, advice }) =>
-    statusLine(
-      topic,
-      highlight(result, TONES[result]),
-      `: ${observed.replace(/\.$/, '')}.`,
-      advice ? sentences` ${advice}` : '',
-    ),
-  );
-  const text = [...labelledLines(rows, paint)];
-
-  const applying = applyLines(lines.flatMap(({ advice }) => advice ?? []));
-  if (applying.length > 0) text.push('', ...applying.map((line) => printable(line)));
-  return textOf(text);
 }

@@ -24,6 +24,17 @@ export interface NewestEpoch {
   readonly header: SegmentHeader | null;
 }
 
+/**
+ * Returns the archive that the location must hold, or `null` if any will do.
+ * @param used the archive that the follower's state names
+ */
+export function knownArchiveOf(
+  used: FollowerState['archive'],
+  { location, givenUp }: Pick<FollowerOptions['access'], 'location' | 'givenUp'>,
+): FollowerState['archive'] {
+  return used?.place === location && used.id !== givenUp ? used : null;
+}
+
 /** Returns `null` if the location is empty, and may get a new archive. */
 export async function openFollowedArchive(
   store: ArchiveStore,

@@ -1,6 +1,7 @@
 import { CatalogueVersions } from '../archiving/catalogue-versions.ts';
 import type { Archive } from '../backup/log/archive.ts';
 import { describeError } from '../base/errors.ts';
+import { knownArchiveOf } from './followed-archive.ts';
 import type { FollowedEpoch, FollowerOptions, FollowerState, Term } from './follower-ports.ts';
 
 type Identified = Pick<Archive, 'id'>;
@@ -19,11 +20,8 @@ export class FollowerMemory {
     this.#state = options.state;
   }
 
-  /** The archive that the location must hold, or `null` if any will do. */
   get knownArchive(): FollowerState['archive'] {
-    const { location, givenUp } = this.#options.access;
-    const { archive } = this.#state;
-    return archive?.place === location && archive.id !== givenUp ? archive : null;
+    return knownArchiveOf(this.#state.archive, this.#options.access);
   }
 
   /** The last epoch of this archive whose history the follower's etcd was seen to have. */

@@ -1,7 +1,7 @@
 import type { Finding } from '../assessment/problems.ts';
 import { type Message, option, sentences } from '../base/message.ts';
 import type { SchedulerOptions } from '../protocol/options/options.ts';
-import { HOW_TO_ENCRYPT, isKeyUnchosen, type KeyChoice } from '../protocol/options/unchosen.ts';
+import { isKeyUnchosen, type KeyChoice } from '../protocol/options/unchosen.ts';
 
 /* What a new cluster would be refused for. An existing one goes on, and is not called safe (rule D2). */
 
@@ -12,7 +12,7 @@ export function plainArchiveWarnings(
 
   return [
     warningOf(
-      sentences`without ${option('--archive-key-file')}, whoever reads the backups reads all data. ${HOW_TO_ENCRYPT}`,
+      sentences`without ${option('--archive-key-file')}, whoever reads the backups reads all data. To encrypt them while they go on, follow docs/backup.md#encrypt-an-archive.`,
     ),
   ];
 }

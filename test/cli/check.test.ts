@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { option, sentences } from '../../src/base/message.ts';
-import { renderSetupCheck } from '../../src/cli/check.ts';
 import { noteCircumstances } from '../../src/cli/common/advised-options.ts';
+import { renderSetupCheck } from '../../src/cli/common/check-text.ts';
 import { type CheckLine, judged } from '../../src/install/check/check-line.ts';
 
 test('check says where a directory’s option is changed, and how that is applied', () => {

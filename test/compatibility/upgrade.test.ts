@@ -117,6 +117,7 @@ test('a cluster, its proxy and a follower are upgraded while a client writes', a
   await startProxy(context, proxyArgs);
   await expectProgress();
 
+  expect(await command(...followerArgs, '--check')).toMatch(/warning: without .*holds\s+the\s+archive/s);
   expect(await oldFollower.stop('SIGTERM')).toBe(0);
   await writer.awaitWrite();
   follow(PROGRAM);

@@ -73,6 +73,8 @@ function argumentsWith(changes: Changes = {}): readonly string[] {
     'etcd-binary': at('sound-etcd'),
     'state-dir': at('empty/state'),
     archive: at('empty/backups/etcd'),
+    'archive-key-file': 'none',
+    user: userInfo().username,
     cpus: '0.1',
     mem: '256',
     disk: '1024',
@@ -205,6 +207,18 @@ describe('before the first start', () => {
         .map(textOf)
         .join(),
     ).toMatch(/^failed: .* 124 MB free/);
+  });
+
+  test('what a new cluster would be refused for fails, and a key that it would get does not', async () => {
+    const unchosen = argumentsWith().filter((flag) => !flag.startsWith('--archive-key-file'));
+    const { code, stdout } = await runCli(['check', ...unchosen]);
+    expect([code, stdout]).toEqual([
+      1,
+      expect.stringMatching(/failed: a new cluster needs a file for the key/),
+    ]);
+
+    const found = await check({ 'archive-key-file': at('empty/new.key') });
+    expect([found.ok, about('archive', found)]).toEqual([true, expect.stringMatching(/^passed: .* new key/)]);
   });
 
   test('a wrong secret fails, and leaves unknown what depends on the master', async () => {

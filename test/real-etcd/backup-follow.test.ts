@@ -1,6 +1,10 @@
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
+import { FOLLOWER_PREFIX } from '../../src/backup/follow/follower-names.ts';
+import { createArchive } from '../../src/backup/log/archive.ts';
+import { sealedStore } from '../../src/backup/store/sealed-store.ts';
+import { readArchiveKey } from '../../src/runtime/archive/archive-place.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { sampleArchive } from '../backup/sample-log.ts';
 import { runCli } from '../cli/run-cli.ts';
@@ -81,6 +85,44 @@ async function createSite(context: TestContext): Promise<Site> {
   return { etcd, url, path, follow, awaitAnswer, run: (line) => runLine(`${line} --config ${config}`) };
 }
 
+test.concurrent('--check creates nothing, and works beside the follower', async (context) => {
+  const { path, run, follow, awaitAnswer } = await createSite(context);
+  const check = async (flags = ''): Promise<string> =>
+    (await run(`backup follow --check ${flags}`.trim())).replaceAll(/\n +/g, ' ');
+  const newKey = `--archive-key-file ${path('new.key')}`;
+  const before = readdirSync(path('.'));
+
+  expect(await check(newKey)).toMatch(/^exit 0.*has a quorum.*no archive yet/s);
+  expect(readdirSync(path('.'))).toEqual(before);
+
+  follow();
+  await awaitAnswer('health', { healthy: true });
+  expect(await check()).toMatch(/^exit 0.*holds a follower’s.*holds the archive/s);
+
+  writeFileSync(path('other.key'), 'c3'.repeat(32));
+  writeFileSync(path('ca.der'), Buffer.from([0x30, 0x82, 0x01, 0x0a]));
+  const identity = { archiveId: 'other', owner: `${FOLLOWER_PREFIX}other`, atMs: 1 };
+  const otherStore = sealedStore(
+    await openDirectoryArchiveStore(path('other')),
+    await readArchiveKey('key', path('key')),
+  );
+  await createArchive(otherStore, identity, context.signal);
+
+  for (const [flags, expected] of [
+    [newKey, /^exit 1.*^archive +failed: .*new\.key/ms],
+    [`--archive-key-file ${path('other.key')}`, /^exit 1.*^archive +failed: .*key/ms],
+    [`--cacert ${path('ca.der')}`, /^exit 1.*^etcd +failed: .*ca\.der/ms],
+    ['--endpoints 127.0.0.1:1', /^exit 1.*^etcd +failed: .*127\.0\.0\.1:1/ms],
+    [`--api-token-file ${path('absent')}`, /^exit 1.*^options +failed: .*absent/ms],
+    [`--archive-copy ${path('other')}`, /^exit 1.*^copy +failed: .*first location/ms],
+    ['--archive-copy false', /^exit 2.*--archive-copy/s],
+    ['--port 1 --port 2', /^exit 2.*--port/s],
+  ] as const)
+    expect(await check(flags), flags).toMatch(expected);
+
+  await awaitAnswer('health', { healthy: true });
+});
+
 test.concurrent('one directory serves a follower and its commands', async (context) => {
   const { etcd, url, path, run, follow, awaitAnswer } = await createSite(context);
   follow();
@@ -91,7 +133,7 @@ test.concurrent('one directory serves a follower and its commands', async (conte
   expect(await run('backup now')).toMatch(/^exit 0.*verified: revision 6/s);
   expect(await run('backup status')).toMatch(/^exit 0.*follower writer, healthy/s);
   expect(await run('status')).toMatch(/^exit 1.*needs a scheduler/s);
-  expect(await run('check')).toMatch(/^exit 1.*needs a scheduler/s);
+  expect(await run('check')).toMatch(/^exit 1.*needs a scheduler.*backup follow --check/s);
   expect(await runLine(`pod list --scheduler ${url}`)).toMatch(/^exit 1.*needs a scheduler/s);
 
   const summary = await run('backup log --summary');

@@ -30,7 +30,7 @@ import { URL_EXAMPLES } from '../../protocol/stores/store-kinds.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
 import { DEFAULT_LISTEN } from '../../runtime/proxy/client-listeners.ts';
-import { renderSetupCheck } from '../check.ts';
+import { renderSetupCheck } from '../common/check-text.ts';
 import { paintFor } from '../common/colours.ts';
 import { configOption } from '../common/directory-defaults.ts';
 import { integerParser, parsePath, parserOf } from '../common/option-values.ts';

@@ -18,10 +18,28 @@ export interface SetupCheck {
   readonly lines: readonly CheckLine[];
 }
 
+/** For each topic, and they are observed at once. Single requests have shorter limits, with clearer errors. */
+export const TOPIC_MS_MAX = 40_000;
+
 export type Judged = Omit<CheckLine, 'topic'>;
 
 export function judged(result: Judged['result'], observed: Message, advice: Message | null = null): Judged {
   return { result, observed: String(observed), advice };
+}
+
+/** @param subject what to check if `found` rejects */
+export async function linesAbout(
+  topic: CheckLine['topic'],
+  subject: Message,
+  found: Promise<readonly Judged[]>,
+): Promise<readonly CheckLine[]> {
+  const results = await found.catch((error: unknown) => [failureOf(error, subject)]);
+  return results.map((result) => ({ topic, ...result }));
+}
+
+export async function checkOf(topics: readonly Promise<readonly CheckLine[]>[]): Promise<SetupCheck> {
+  const lines = (await Promise.all(topics)).flat();
+  return { ok: lines.every(({ result }) => result !== 'failed'), lines };
 }
 
 /** Such names resolve only inside DC/OS, where the scheduler will run. */

@@ -1,6 +1,5 @@
 import { access, constants } from 'node:fs/promises';
 import { withDeadline } from '../../base/deadline.ts';
-import type { Message } from '../../base/message.ts';
 import { option, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import { countOf } from '../../base/quantities.ts';
@@ -16,16 +15,15 @@ import { countLaterDeltas } from '../../runtime/archive/foreign-backups.ts';
 import { readManifest } from '../../runtime/artifact/manifest.ts';
 import { findEtcdFor } from '../../runtime/artifact/member-artifact.ts';
 import { checkGivenCa } from './check-authority.ts';
+import { judgeChoices } from './check-choices.ts';
 import { checkFiles } from './check-files.ts';
-import { type CheckLine, failureOf, type Judged, judged, type SetupCheck } from './check-line.ts';
+import { checkOf, type Judged, judged, linesAbout, type SetupCheck, TOPIC_MS_MAX } from './check-line.ts';
 import { judgeMaster, judgePermissions, readMesos } from './check-master.ts';
 import { checkOldCluster } from './check-old-cluster.ts';
 import { judgeRoom } from './check-room.ts';
 import { checkPlace, judgeState, readRecord } from './check-storage.ts';
 import { checkQuota, checkReleases, type Installed, judgeMoves } from './check-update.ts';
 
-/** For each topic, and they are observed at once. Single requests have shorter limits, with clearer errors. */
-const TOPIC_MS_MAX = 40_000;
 /** The places wait for the record, and need some of their time for themselves. */
 const STATE_MS_MAX = 20_000;
 
@@ -48,8 +46,6 @@ export async function checkSetup(
 ): Promise<SetupCheck> {
   const bounded = <T>(work: (signal: AbortSignal) => Promise<T>, limitMs = TOPIC_MS_MAX): Promise<T> =>
     withDeadline(clock, limitMs, signal, work);
-  const about = async (topic: CheckLine['topic'], subject: Message, found: Promise<readonly Judged[]>) =>
-    (await found.catch((error) => [failureOf(error, subject)])).map((one) => ({ topic, ...one }));
   const mesos = bounded((within) => readMesos(options, clock, within));
   const record = bounded(() => readRecord(options), STATE_MS_MAX);
   const place = (name: 'archive' | 'copy') =>
@@ -68,60 +64,64 @@ export async function checkSetup(
   const installed = Promise.all([mesos.catch(() => null), record.catch(() => null)]).then(
     ([seen, stored]): Installed => ({ mesos: seen, record: stored }),
   );
-  const topics = await Promise.all([
-    about('options', 'the options', Promise.resolve(judgeOptions(options))),
-    about(
+  const check = await checkOf([
+    linesAbout('options', 'the options', Promise.resolve(judgeOptions(options))),
+    linesAbout(
+      'options',
+      'the options',
+      installed.then((found) => judgeChoices(options, found)),
+    ),
+    linesAbout(
       'options',
       option('--quota-backend-bytes'),
       installed.then((found) => checkQuota(options, found, clock)),
     ),
-    about(
+    linesAbout(
       'options',
       option('--tls-ca-certificate-file'),
       bounded(() => checkGivenCa(options, record, clock)),
     ),
-    about(
+    linesAbout(
       'etcd',
       sentences`${option('--etcd-binary')} or ${option('--artifact-file')}`,
       etcd.then((found) => judgeEtcd(found, options)),
     ),
-    about(
+    linesAbout(
       'options',
       sentences`${option('--move-from')} and its files`,
       bounded(async (within) => checkOldCluster(options, { version: await version, fileKeys }, within)),
     ),
-    about('master', sentences`${option('--master')}, and that the masters run`, mesos.then(judgeMaster)),
-    about('permissions', option('--principal'), mesos.then(judgePermissions, unseen)),
-    about('agents', option('--placement'), mesos.then(judgeRoom, unseen)),
-    about('agents', option('--placement'), installed.then(judgeMoves)),
-    about('state', stateOptions, state),
-    about(
+    linesAbout('master', sentences`${option('--master')}, and that the masters run`, mesos.then(judgeMaster)),
+    linesAbout('permissions', option('--principal'), mesos.then(judgePermissions, unseen)),
+    linesAbout('agents', option('--placement'), mesos.then(judgeRoom, unseen)),
+    linesAbout('agents', option('--placement'), installed.then(judgeMoves)),
+    linesAbout('state', stateOptions, state),
+    linesAbout(
       'state',
       'the members',
       installed.then((found) => checkReleases(options, { ...found, isAdoption }, clock)),
     ),
-    about('archive', option('--archive'), place('archive')),
-    about('copy', option('--archive-copy'), place('copy')),
+    linesAbout('archive', option('--archive'), place('archive')),
+    linesAbout('copy', option('--archive-copy'), place('copy')),
     // A location that cannot be read has its own line.
-    about(
+    linesAbout(
       'archive',
       option('--archive'),
       bounded(() => checkDisks(options)).catch(() => []),
     ),
-    about(
+    linesAbout(
       'options',
       option('--initial-snapshot'),
       bounded(() => checkDeltas(options)),
     ),
-    about(
+    linesAbout(
       'options',
       'the files',
       bounded(() => checkFiles(options, fileKeys.filter(hasNoTopic), clock)),
     ),
   ]);
   signal.throwIfAborted();
-  const lines = topics.flat();
-  return { ok: lines.every(({ result }) => result !== 'failed'), lines };
+  return check;
 }
 
 /** The other files are opened for their topics, and a pipe can be read only once. */

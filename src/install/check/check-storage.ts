@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import { buffer } from 'node:stream/consumers';
@@ -13,10 +14,12 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { PlaceName } from '../../protocol/record/recovery.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
 import { type ArchiveLocation, openArchiveStore } from '../../runtime/archive/archive-place.ts';
+import { assertMayCreateKeyFiles, findAbsentKeyFiles } from '../../runtime/archive/new-archive-key.ts';
 import { archiveAccessOf } from '../../runtime/archive/scheduler-archive.ts';
 import { placeOf } from '../../runtime/archive/scheduler-places.ts';
 import { createSystemIds } from '../../runtime/machine/ids.ts';
 import { nearestExisting } from '../../runtime/machine/make-directory.ts';
+import { mayBeginArchive } from '../../runtime/scheduler/admission.ts';
 import { ownUserName } from '../../runtime/scheduler/scheduler-config.ts';
 import { openStateToRead } from '../../runtime/state/scheduler-state.ts';
 import { type Judged, judged } from './check-line.ts';
@@ -56,12 +59,25 @@ export async function checkPlace(
 ): Promise<readonly Judged[]> {
   const of = name === 'copy' ? 'archiveCopy' : 'archive';
   const given = options[of];
-  const access = given === null ? null : await archiveAccessOf(options, clock);
-  if (given === null || access === null)
+  if (given === null)
     return name === 'copy'
       ? []
       : [judged('warning', 'no backups are made', sentences`Set ${option('--archive')}.`)];
+
   const record = await known.record.catch(() => null);
+  const newKeyFiles = mayBeginArchive(options, record) ? await findAbsentKeyFiles(options) : [];
+  await assertMayCreateKeyFiles(newKeyFiles, options, clock);
+  if (newKeyFiles.length > 0)
+    return [
+      await judgeWritable(
+        placeOf(given, options, of),
+        `${given} would get a new archive and a new key`,
+        signal,
+      ),
+    ];
+
+  const access = await archiveAccessOf(options, clock);
+  assert(access !== null, 'a second location needs a first');
   const recordOf = record && access.rehearsed === undefined ? () => Promise.resolve(record) : null;
   const places = placesIn(access.rehearsed ?? access, clock, recordOf, ONLY_READS);
   const place = places[name === 'copy' ? 1 : 0];
@@ -91,17 +107,23 @@ export async function checkPlace(
         ),
       ];
   }
-  const location = placeOf(given, options, of);
+  return [await judgeWritable(placeOf(given, options, of), holds, signal)];
+}
+
+/** @param holds what was read at the location */
+export async function judgeWritable(
+  location: ArchiveLocation,
+  holds: string,
+  signal: AbortSignal,
+): Promise<Judged> {
   const leftover = await proveWritable(location, signal);
   const observed = `${holds}, and was written and read back${path.isAbsolute(location.archive) ? asUser() : ''}`;
-  if (leftover === null) return [judged('passed', observed)];
-  return [
-    judged(
-      'warning',
-      `${observed}, but ${leftover}`,
-      'Allow deletions, or old backups and this test’s objects stay.',
-    ),
-  ];
+  if (leftover === null) return judged('passed', observed);
+  return judged(
+    'warning',
+    `${observed}, but ${leftover}`,
+    'Allow deletions, or old backups and this test’s objects stay.',
+  );
 }
 
 /**

@@ -116,7 +116,7 @@ export function judgeMoves({ mesos, record }: Installed): readonly Judged[] {
 }
 
 /** Without the record, Mesos shows the members' resources, but not their options. */
-function seatsIn({ mesos, record }: Installed): readonly Seat[] {
+export function seatsIn({ mesos, record }: Installed): readonly Seat[] {
   if (record !== null) return isUninstalling(record) ? [] : record.seats;
   if (mesos === null) return [];
 

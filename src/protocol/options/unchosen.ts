@@ -104,5 +104,3 @@ export function newArchiveRefusal(location: string): OptionsError {
   const message = `no archive was found in ${location}, and ${UNCHOSEN_ARCHIVE_KEY.message}`;
   return new OptionsError([{ ...UNCHOSEN_ARCHIVE_KEY, message }]);
 }
-
-export const HOW_TO_ENCRYPT = sentences`To encrypt the backups, stop the service, and copy them to a new location with ${commandName('backup copy', '--to-key-file')}. Then name that location in ${option('--archive')}, and the key in ${option('--archive-key-file')}.`;

@@ -31,15 +31,24 @@ export async function findAbsentKeyFiles(options: LocationOptions): Promise<read
   return absent;
 }
 
-/** Rejects with a {@link StartError}, and creates nothing, unless every location can be read and holds no archive. */
+/** Rejects with a {@link StartError} unless every location can be read and holds no archive. */
+export async function assertMayCreateKeyFiles(
+  files: readonly string[],
+  options: LocationOptions,
+  clock: Clock,
+): Promise<void> {
+  for (const file of files) {
+    for (const place of listPlaces(options)) await assertMayGetKey(place, file, clock);
+  }
+}
+
+/** Creates nothing if {@link assertMayCreateKeyFiles} rejects. */
 export async function createKeyFiles(
   files: readonly string[],
   options: LocationOptions,
   { clock, log }: { readonly clock: Clock; readonly log: Pick<Logger, 'warn'> },
 ): Promise<void> {
-  for (const file of files) {
-    for (const place of listPlaces(options)) await assertMayGetKey(place, file, clock);
-  }
+  await assertMayCreateKeyFiles(files, options, clock);
 
   for (const file of files) {
     await createKeyFile(file);

@@ -12,12 +12,9 @@ import { Follower } from '../../follower/follower.ts';
 import type { FollowerOptions } from '../../follower/follower-ports.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
 import type { ResolvedFollowOptions } from '../../protocol/options/follower-rules.ts';
-import { isKeyUnchosen, newArchiveRefusal } from '../../protocol/options/unchosen.ts';
-import { lookForArchive } from '../archive/archive-presence.ts';
 import { type BackupDisk, diskWarningsOf, watchBackupDisks } from '../archive/backup-disks.ts';
-import { createKeyFiles, findAbsentKeyFiles } from '../archive/new-archive-key.ts';
+import { createKeyFiles } from '../archive/new-archive-key.ts';
 import { createArchiveAccess } from '../archive/scheduler-archive.ts';
-import { placeOf } from '../archive/scheduler-places.ts';
 import { batchReads, READ_PAUSE_MS } from '../http/batch-reads.ts';
 import { probeEtcd } from '../http/etcd-probe.ts';
 import { type ExternalEtcd, openExternalEtcd } from '../http/external-etcd.ts';
@@ -27,11 +24,12 @@ import { createSystemIds } from '../machine/ids.ts';
 import { plainArchiveWarnings } from '../open-defaults.ts';
 import { admitDoubts } from '../option-doubts.ts';
 import { StartError } from '../start-error.ts';
-import { openFileStateStore, readRecordIn } from '../state/file-state-store.ts';
+import { openFileStateStore } from '../state/file-state-store.ts';
 import { startFollowerServer } from './follower-server.ts';
-import { loadFollowerState, readFollowerState } from './follower-state.ts';
+import { loadFollowerState } from './follower-state.ts';
 import type { FollowerTerminal } from './follower-terminal.ts';
 import { openKeyFiles } from './key-files.ts';
+import { admitArchive } from './new-archive.ts';
 import { createOtherClocks } from './other-clocks.ts';
 
 interface Parts {
@@ -79,7 +77,7 @@ async function connectAndServe(parts: Omit<Parts, 'etcd'>, signal: AbortSignal):
 
 async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
   const { options, etcd, clock, log } = parts;
-  await admitArchive(parts);
+  await createKeyFiles(await admitArchive(options, clock), options, { clock, log });
   const access = await createAccess(parts);
   const keyFiles = await openKeyFiles([options.archiveKeyFile, options.archiveCopyKeyFile], clock, log);
   const store = await openFileStateStore(options.stateDir);
@@ -114,27 +112,6 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
     stop.abort();
     await Promise.all([watching, store.close()]);
   }
-}
-
-/** A new archive needs a choice about its key, and gets the key that is named (rule D1). */
-async function admitArchive({ options, clock, log }: Parts): Promise<void> {
-  const absent = await findAbsentKeyFiles(options);
-  if (absent.length === 0 && !isKeyUnchosen(options)) return;
-  if (await hasArchive(options, clock)) return;
-
-  if (isKeyUnchosen(options)) throw newArchiveRefusal(options.archive);
-  await createKeyFiles(absent, options, { clock, log });
-}
-
-/** The state answers first, because the location may be away. A default state directory may be another archive's. */
-async function hasArchive(options: FollowOptions, clock: Clock): Promise<boolean> {
-  const hasState = (await readRecordIn(options.stateDir).catch(() => null)) !== null;
-  const location = placeOf(options.archive, options);
-  const state = await readFollowerState(options.stateDir).catch(() => null);
-  const known = state?.archive ?? null;
-  const isRemembered =
-    known === null ? hasState : known.place === location.archive && known.id !== options.archiveGivenUp;
-  return isRemembered || (await lookForArchive(location, clock)) === 'present';
 }
 
 /** A first start on an empty mount point makes an archive on this host's own disk, and nothing else would show that. */

@@ -10,7 +10,7 @@ import type { FollowerStatus } from '../../protocol/api/follower-status.ts';
 import { createRegistry } from '../../protocol/api/metric-series.ts';
 import { urlOf } from '../../protocol/launch.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
-import { openApiSecurity } from '../scheduler/api-security.ts';
+import { type ApiSecurity, openApiSecurity } from '../scheduler/api-security.ts';
 import { type ApiServer, startApiServer } from '../scheduler/api-server.ts';
 
 interface ServerParts {
@@ -24,16 +24,24 @@ interface ServerParts {
 /** Far below any limit of open files, so that callers cannot take those of the archive. */
 const CONNECTIONS_MAX = 100;
 
+/** Rejects with a `StartError` if a file of the API cannot be used. */
+export async function openFollowerSecurity(
+  options: FollowOptions,
+  { clock, log }: Pick<ServerParts, 'clock' | 'log'>,
+): Promise<ApiSecurity> {
+  return await openApiSecurity(
+    { ...options, apiToken: null, tls: 'off' },
+    { identity: () => null, clock, log },
+  );
+}
+
 /** Serves a follower's API. Rejects with a `StartError`. */
 export async function startFollowerServer(
   follower: Follower,
   options: FollowOptions,
   { store, findings, clock, log }: ServerParts,
 ): Promise<Pick<ApiServer, 'close' | 'port'> & { readonly status: () => FollowerStatus }> {
-  const security = await openApiSecurity(
-    { ...options, apiToken: null, tls: 'off' },
-    { identity: () => null, clock, log },
-  );
+  const security = await openFollowerSecurity(options, { clock, log });
   const audit = createAudit({ clock, log, append: (entry) => store.append('audit', entry) });
   const status = (): FollowerStatus =>
     assessFollower(follower.view(), [...findings(), ...security.warnings()]);

@@ -116,7 +116,7 @@ export function followerError(subject: string): SchedulerClientError {
     'is-follower',
     `${subject} belongs to a follower, and this command needs a scheduler`,
     {
-      hint: '`backup status` shows a follower’s state. With a follower, you can use `backup`, `restore` to a file, and `drill run --no-scheduler`. `backup undo` needs --endpoints.',
+      hint: '`backup status` shows a follower’s state, and `backup follow --check` checks its options. With a follower, you can use `backup`, `restore` to a file, and `drill run --no-scheduler`. `backup undo` needs --endpoints.',
     },
   );
 }

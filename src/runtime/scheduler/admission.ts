@@ -7,6 +7,7 @@ import {
   newArchiveRefusal,
   unchosenForCluster,
 } from '../../protocol/options/unchosen.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
 import { lookForArchive } from '../archive/archive-presence.ts';
 import { createKeyFiles, findAbsentKeyFiles } from '../archive/new-archive-key.ts';
@@ -48,8 +49,7 @@ export async function prepareArchiveKeys(
   const { state, admission, sandbox } = parts;
   // A task's next launch may be on another agent, so its keys must have been delivered.
   if (sandbox !== undefined) return;
-  if (options.bootstrap === 'restore' || options.rehearseInto !== null || options.uninstall === 'true')
-    return;
+  if (!mayBeginArchive(options, null)) return;
 
   const files = await findAbsentKeyFiles(options);
   if (files.length === 0) return;
@@ -58,7 +58,15 @@ export async function prepareArchiveKeys(
   const stored = await state.store.load();
   if (stored === null && options.bootstrap !== 'adopt') admission.assertNewCluster();
 
+  if (mayBeginArchive(options, stored && parseRecord(stored.bytes)))
+    await createKeyFiles(files, options, parts);
+}
+
+export function mayBeginArchive(options: SchedulerOptions, record: ClusterRecord | null): boolean {
+  if (options.bootstrap === 'restore' || options.rehearseInto !== null || options.uninstall === 'true')
+    return false;
+
   // The location of a known archive may only look empty, as a mount point does.
-  const known = stored && parseRecord(stored.bytes).archive;
-  if (known == null || known.id === options.archiveGivenUp) await createKeyFiles(files, options, parts);
+  const known = record?.archive ?? null;
+  return known === null || known.id === options.archiveGivenUp;
 }
