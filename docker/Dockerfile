@@ -67,6 +67,6 @@ CMD ["scheduler"]
 ARG BASE_IMAGE
 LABEL org.opencontainers.image.title="etcd-mesos" \
       org.opencontainers.image.description="Runs a self-healing etcd cluster on Apache Mesos or DC/OS" \
-      org.opencontainers.image.version="0.9.0" \
+      org.opencontainers.image.version="0.10.0" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.base.name="${BASE_IMAGE}"

@@ -2,7 +2,7 @@
 declare const __ETCD_MESOS_BUILD__: string | undefined;
 
 /** The release version. A test checks that it matches package.json. */
-export const VERSION = '0.9.0';
+export const VERSION = '0.10.0';
 
 /** A 12-digit hex hash of the source files and the lockfile. In an unbundled checkout, the value is `source`. */
 export const BUILD_ID = typeof __ETCD_MESOS_BUILD__ === 'string' ? __ETCD_MESOS_BUILD__ : 'source';

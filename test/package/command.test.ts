@@ -57,13 +57,13 @@ test('the next steps and the manual push one manifest in Docker’s format, as M
   const steps = nextSteps('/files', {
     site: await newSite(context),
     url: 'https://files.example',
-    image: 'registry.example/etcd-mesos:0.9.0',
+    image: 'registry.example/etcd-mesos:0.10.0',
   });
   const manual = readFileSync(new URL('../../docs/image.md', import.meta.url), 'utf8');
   for (const text of [steps, manual]) {
     expect(text.replaceAll(/ *\\\n */g, ' ')).toContain(
       '--platform linux/amd64 --provenance=false --sbom=false ' +
-        '--output type=image,name=registry.example/etcd-mesos:0.9.0,oci-mediatypes=false,push=true .',
+        '--output type=image,name=registry.example/etcd-mesos:0.10.0,oci-mediatypes=false,push=true .',
     );
   }
 });

@@ -23,7 +23,7 @@ export const ARTIFACT_OPTIONS = {
     name: 'artifact-image',
     group: 'programs',
     holds: 'release',
-    kind: textKind(IMAGE, 'the name of a container image, such as registry.example/etcd-mesos:0.9.0'),
+    kind: textKind(IMAGE, 'the name of a container image, such as registry.example/etcd-mesos:0.10.0'),
     whenAbsent: 'members run from a tarball',
     about:
       'Container image that members run from, normally the scheduler’s own image. If an agent cannot start ' +
