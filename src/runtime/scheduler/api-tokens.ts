@@ -20,6 +20,8 @@ export interface ApiTokens {
 }
 
 const PROBLEMS_MAX = 5;
+/** The generated token's file is seldom removed, and each look at it costs an idle service CPU time. */
+const KEEP_AGAIN_MS = 5_000;
 /** For how long after a read has begun its result stands in for later reads that are slow. */
 export const STALE_MS_MAX = 60_000;
 
@@ -63,6 +65,7 @@ export async function openApiTokens(
   const own = singleToken(randomBytes(32).toString('base64url'));
   let generated: AccessPolicy['generated'] = null;
   let ownFile: TokenFile | null = null;
+  let keptUntilMs = Number.NEGATIVE_INFINITY;
   let problems: readonly string[] = [];
   let parsed = { text: '', file: parseRolesFile('') };
 
@@ -82,11 +85,12 @@ export async function openApiTokens(
       }
     },
     async generate(place) {
-      if (configured === 'roles') return;
+      if (configured === 'roles' || clock.monotonicMs() < keptUntilMs) return;
 
       ownFile ??= createTokenFile(own.secret, place, clock);
       try {
         generated = { token: own, file: await ownFile.keep() };
+        keptUntilMs = clock.monotonicMs() + KEEP_AGAIN_MS;
         problems = [];
       } catch (error) {
         // The message names a new folder each time, which would be a new warning each time.
