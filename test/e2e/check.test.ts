@@ -360,6 +360,11 @@ describe.skipIf(lacks('etcd', 'setpriv'))('beside a running cluster', () => {
     expect(failedTopics(await check({ ...own, 'state-dir': at('empty/state') }))).toEqual([]);
   });
 
+  test('what it leaves open gets a warning, unless an option has chosen it', async () => {
+    expect(about('options', await check(own))).toMatch(/warning: anyone who reaches a member/);
+    expect(about('options', await check({ ...own, tls: 'off' }))).not.toContain('anyone');
+  });
+
   test('a wrong key, and a place that lacks its archive, fail', async () => {
     const wrongKey = await check({ ...own, 'archive-key-file': fileWith('wrong-key', 'b'.repeat(64)) });
     expect(about('archive', wrongKey)).toMatch(/^failed: .*key/);

@@ -102,19 +102,16 @@ async function checkCopy(
   const location = placeOf(options.archiveCopy, options, 'archiveCopy');
   const copy = await readLocation('archiveCopy', location, options, clock, signal);
 
-  const holds = describeContent(location, copy);
+  const ofFirst = placeOf(options.archive, options);
   // The first location's failure has its own line.
-  const first = await readLocation(
-    'archive',
-    placeOf(options.archive, options),
-    options,
-    clock,
-    signal,
-  ).catch(() => copy);
-  if (copy !== null && copy.id !== first?.id)
-    return [judged('failed', `${holds}, which is not that of the first location`, 'Use an empty location.')];
+  const first = await readLocation('archive', ofFirst, options, clock, signal).catch(() => copy);
 
-  return [await judgeWritable(location, holds, signal)];
+  const holds = describeContent(location, copy);
+  if (copy === null || copy.id === first?.id) return [await judgeWritable(location, holds, signal)];
+
+  const advice =
+    'Name another location. If the first is lost, see docs/any-etcd.md#if-only-the-second-location-is-left.';
+  return [judged('failed', `${holds}, which is not that of the first location`, advice)];
 }
 
 function describeContent(location: ArchiveLocation, archive: Archive | null): string {
