@@ -2,6 +2,9 @@ import { expect, test } from 'vitest';
 import { PLATFORMS } from './platforms.ts';
 import { KILLED, KILLER, openSite, type Site, succeeded } from './site.ts';
 
+/** Cosmos keeps a service's options in this label as Base64, and they name the master too. */
+const ENCODED_OPTIONS = /(?<="DCOS_PACKAGE_OPTIONS": ")[^"]*/g;
+
 test.for(PLATFORMS)(
   'start ends in the same state if it is killed after each step, under $name',
   async ({ open }, context) => {
@@ -48,7 +51,7 @@ async function threeStarts(
     expect(warnings.map(({ code }) => code)).not.toContain('start-option-left');
     expect(archive?.lastVerification?.problems).toEqual([]);
     states.push({
-      files: files.replaceAll(site.master(), 'MASTER'),
+      files: files.replaceAll(ENCODED_OPTIONS, atob).replaceAll(site.master(), 'MASTER'),
       running: scheduler.files,
       health: health.state,
       epoch: epoch?.number,
