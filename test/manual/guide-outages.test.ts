@@ -61,7 +61,7 @@ test.for([
   await mesos.close();
   const kept = quote(`${directory}/it's 100% $HOME`);
   await operator.run(`umount ${lost} && rmdir ${lost} && cp -r ~/etcd ${kept} && rm -r ~/etcd`);
-  operator.places.set('~/etcd', kept).set('--archive /mnt/archive', `--archive ${left}`);
+  operator.places.set('~/etcd', kept);
   await startSite('10.1.0.1', 'second');
   const [list, restore, connect] = commandBlocks('docs/lost-site.md');
   if (!list || !restore || !connect) expect.unreachable();
