@@ -36,7 +36,7 @@ const OPTIONS = PARTS.flatMap(({ where, part }) => ('option' in part ? { where, 
 
 /** @param where a source file, or a problem's code */
 function isForFollower(where: string): boolean {
-  return /\/follower\b/.test(where) || where in FOLLOWER_PROBLEMS;
+  return /\/(check-)?follower\b/.test(where) || where in FOLLOWER_PROBLEMS;
 }
 
 const AWKWARD = `it's "my" --config $HOME; etcd-mesos status`;
