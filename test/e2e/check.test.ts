@@ -4,6 +4,7 @@ import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { createArchive } from '../../src/backup/log/archive.ts';
+import { judgeChoices } from '../../src/install/check/check-choices.ts';
 import type { CheckLine, SetupCheck } from '../../src/install/check/check-line.ts';
 import { judgePermissions, readMesos } from '../../src/install/check/check-master.ts';
 import { judgeRoom } from '../../src/install/check/check-room.ts';
@@ -361,8 +362,16 @@ describe.skipIf(lacks('etcd', 'setpriv'))('beside a running cluster', () => {
   });
 
   test('what it leaves open gets a warning, unless an option has chosen it', async () => {
-    expect(about('options', await check(own))).toMatch(/warning: anyone who reaches a member/);
-    expect(about('options', await check({ ...own, tls: 'off' }))).not.toContain('anyone');
+    const judgeWithoutTls = async (changes: Changes): Promise<string> => {
+      const options = optionsWith(changes);
+      const mesos = await readMesos(options, createSystemClock(), never);
+      const record = { ...trial.record(), tls: undefined };
+      return judgeChoices(options, { mesos, record }).map(textOf).join('\n');
+    };
+
+    expect(about('options', await check(own))).not.toContain('warning');
+    expect(await judgeWithoutTls(own)).toMatch(/^warning: anyone who reaches a member/);
+    expect(await judgeWithoutTls({ ...own, tls: 'off' })).toBe('');
   });
 
   test('a wrong key, and a place that lacks its archive, fail', async () => {
