@@ -184,6 +184,8 @@ test('the archive is extended, also after a rollback, and the API and commands p
   await scheduler.stop();
 
   ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT));
+  // A write from before the archiver's start is shown with a period in place of a time, as the changelog says.
+  await awaitArchived(scheduler, await put(cluster, 'early'));
   const second = await awaitArchived(scheduler, await put(cluster, 'second'));
   expect(second.id).toBe(first.id);
   for (const program of [released, CURRENT]) {
