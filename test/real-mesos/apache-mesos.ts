@@ -129,13 +129,24 @@ function toFlags(flags: Readonly<Record<string, string | number | boolean>>): st
   return Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
 }
 
+/** Agents start side by side, so a port that one has drawn still looks free to the next. */
+const drawnPorts = new Set<number>();
+
+async function drawPort(random: Random): Promise<number> {
+  const port = await findFreePort(random);
+  if (drawnPorts.has(port)) return await drawPort(random);
+
+  drawnPorts.add(port);
+  return port;
+}
+
 async function agentPort(
   { workDirectory }: { readonly workDirectory: string },
   random: Random,
 ): Promise<number> {
   const path = `${workDirectory}.port`;
   if (existsSync(path)) return Number(readFileSync(path, 'utf8'));
-  const port = await findFreePort(random);
+  const port = await drawPort(random);
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(path, String(port));
   return port;
