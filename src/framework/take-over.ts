@@ -4,7 +4,12 @@ import { isUninstalling } from '../protocol/record/cluster-record.ts';
 import { withOptions } from '../reconcile/commands/uninstall-commands.ts';
 import { newTlsRecord } from '../reconcile/tls/wanted-state.ts';
 import { withArchivedEpoch } from './adoption/archived-epoch.ts';
-import { type FirstStart, type FirstStartPorts, firstStart } from './adoption/first-start.ts';
+import {
+  type FirstStart,
+  type FirstStartPorts,
+  firstStart,
+  lacksFirstArchive,
+} from './adoption/first-start.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import { refuseFrozen } from './adoption/frozen-options.ts';
 import { type InitialDataPorts, startFromArchive, withInitialSnapshot } from './adoption/initial-data.ts';
@@ -92,8 +97,7 @@ async function startOf(
     !isUninstalling(stored)
   )
     ports.admission?.assertNewCluster();
-  if (stored.archive == null && stored.epoch.phase === 'formed' && config.uninstall === null)
-    await ports.admission?.assertFirstArchive();
+  if (lacksFirstArchive(stored) && config.uninstall === null) await ports.admission?.assertFirstArchive();
   const isGivingUp = stored.epoch.phase === 'adopting' && config.bootstrap === 'restore';
   const current = isGivingUp
     ? await withArchivedEpoch(stored, input, input.monitor.onStartWait, signal)

@@ -4,6 +4,7 @@ import { expect, type TestContext, test } from 'vitest';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
 import { ownUserName } from '../../src/runtime/scheduler/scheduler-config.ts';
 import { PROGRAM } from '../built-program.ts';
+import { runCli } from '../cli/run-cli.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { skipWithout } from '../needs.ts';
 import { spawnInOwnSession } from '../own-session.ts';
@@ -26,9 +27,9 @@ async function openSite(context: TestContext) {
   const mesos = await startMesos({ directory: at('mesos'), agents: smallAgents(agentNames(1)) });
   context.onTestFinished(() => mesos.close());
 
+  const common = [`--master=${mesos.masterUrl}`, `--state-dir=${at('state')}`, ...SMALL.split(' ')];
   const start = (...args: readonly string[]): SchedulerProcess => {
-    const places = [`--master=${mesos.masterUrl}`, `--state-dir=${at('state')}`];
-    const command = [process.execPath, PROGRAM, 'scheduler', ...places, ...SMALL.split(' '), ...args];
+    const command = [process.execPath, PROGRAM, 'scheduler', ...common, ...args];
     const scheduler = watchScheduler(spawnInOwnSession(command, process.env), directory);
     context.onTestFinished(async () => void (await scheduler.stop()));
     return scheduler;
@@ -42,7 +43,7 @@ async function openSite(context: TestContext) {
     await scheduler.stop();
     return view;
   };
-  return { at, start, serve };
+  return { at, common, start, serve };
 }
 
 const openDefaultsIn = ({ warnings }: PublishedView): string =>
@@ -97,4 +98,20 @@ test('without options an open cluster goes on, is adopted, and is not called saf
     expect(openDefaultsIn(view)).toContain('--archive-key-file');
     expect(view.safety?.verdict).not.toBe('yes');
   }
+});
+
+test('check foresees that a first archive is refused without a key', async (context) => {
+  const { at, common, start } = await openSite(context);
+  const first = start(...MEMBERS, '--archive=none');
+  await until('a healthy cluster', WAIT_MS_MAX, async () => (await first.view()).health.state === 'healthy');
+  await first.stop();
+  const args = [...MEMBERS, `--archive=${at('archive')}`];
+  const check = async (...more: readonly string[]): Promise<string> =>
+    (await runCli(['check', ...common, ...args, ...more])).stdout.replaceAll(/\n +/g, ' ');
+
+  expect(await check()).toMatch(/^archive +failed: .*needs a file for its key.*--archive-key-file/m);
+  expect((await start(...args).ended).code).toBe(2);
+
+  expect(await check('--archive-key-file=none')).toMatch(/^archive +passed/m);
+  expect(await check(`--archive-key-file=${at('key')}`)).toMatch(/^archive +passed/m);
 });

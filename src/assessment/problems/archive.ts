@@ -147,7 +147,7 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'no-archive': row('warning', 'data', 'Warning', {
     meaning: 'There are no backups.',
-    remedy: sentences`Set ${option('--archive')}.`,
+    remedy: sentences`Set ${option('--archive')} and ${option('--archive-key-file')}.`,
     next: CHECK,
   }),
   'restore-unproven': row('unproven', 'data', 'DataNotSafe', {

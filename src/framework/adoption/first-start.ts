@@ -41,6 +41,11 @@ export interface Admission {
   assertFirstArchive(): Promise<void>;
 }
 
+/** Whether an archive would be the first of a cluster that has run without one. */
+export function lacksFirstArchive({ archive, epoch }: ClusterRecord): boolean {
+  return archive == null && epoch.phase === 'formed';
+}
+
 export type OnWait = Monitor['onStartWait'];
 export type FirstStartPorts = OperatorClientOptions &
   AdoptionPorts &

@@ -7,9 +7,12 @@ import { isFollowed } from '../../backup/follow/follower-names.ts';
 import { describeError } from '../../base/errors.ts';
 import { option, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
+import { lacksFirstArchive } from '../../framework/adoption/first-start.ts';
 import { findOurs } from '../../framework/adoption/found-seats.ts';
 import { FOLLOWED_HINT } from '../../framework/adoption/initial-data.ts';
+import { NONE } from '../../protocol/options/declined.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { isKeyUnchosen, UNCHOSEN_ARCHIVE_KEY } from '../../protocol/options/unchosen.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { PlaceName } from '../../protocol/record/recovery.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
@@ -59,10 +62,7 @@ export async function checkPlace(
 ): Promise<readonly Judged[]> {
   const of = name === 'copy' ? 'archiveCopy' : 'archive';
   const given = options[of];
-  if (given === null)
-    return name === 'copy'
-      ? []
-      : [judged('warning', 'no backups are made', sentences`Set ${option('--archive')}.`)];
+  if (given === null) return name === 'copy' ? [] : [judgeNoBackups(options)];
 
   const record = await known.record.catch(() => null);
   const newKeyFiles = mayBeginArchive(options, record) ? await findAbsentKeyFiles(options) : [];
@@ -88,6 +88,11 @@ export async function checkPlace(
   const holds = `${given} holds ${archive ? `the archive of the cluster ${archive.owner}` : 'no archive yet'}`;
   if (access.rehearsed)
     return [judged(archive ? 'passed' : 'warning', `${holds}. A rehearsal only reads it`)];
+  const isFirst = name === 'archive' && !archive && record !== null && lacksFirstArchive(record);
+  if (isFirst && isKeyUnchosen(options)) {
+    const { message, hint } = UNCHOSEN_ARCHIVE_KEY;
+    return [judged('failed', sentences`${holds}, and ${message}`, hint)];
+  }
   const own = name === 'archive' && record?.archive?.made === true ? record.archive : null;
   if (!archive && own !== null && own.id !== options.archiveGivenUp)
     return [judged('failed', `${given} lacks this cluster’s archive`, `Mount or name ${own.place}.`)];
@@ -108,6 +113,14 @@ export async function checkPlace(
       ];
   }
   return [await judgeWritable(placeOf(given, options, of), holds, signal)];
+}
+
+function judgeNoBackups({ declined }: SchedulerOptions): Judged {
+  if (declined.includes('archive'))
+    return judged('warning', sentences`no backups are made, as ${option('--archive', NONE)} asks`);
+
+  const advice = sentences`Set ${option('--archive')} and ${option('--archive-key-file')}.`;
+  return judged('warning', 'no backups are made', advice);
 }
 
 /** @param holds what was read at the location */
