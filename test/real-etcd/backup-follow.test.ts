@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { FOLLOWER_PREFIX } from '../../src/backup/follow/follower-names.ts';
@@ -121,6 +121,23 @@ test.concurrent('--check creates nothing, and works beside the follower', async 
     expect(await check(flags), flags).toMatch(expected);
 
   await awaitAnswer('health', { healthy: true });
+});
+
+test.concurrent('an archive that is unencrypted by default fails no monitor', async (context) => {
+  const { path, run, follow, awaitAnswer } = await createSite(context);
+  const options: object = JSON.parse(readFileSync(path('follower.json'), 'utf8'));
+  const setKey = (file: string | undefined): void =>
+    writeFileSync(path('follower.json'), JSON.stringify({ ...options, 'archive-key-file': file }));
+
+  setKey('none');
+  const stop = follow();
+  await awaitAnswer('health', { healthy: true });
+  await stop();
+
+  setKey(undefined);
+  follow();
+  await awaitAnswer('health', { healthy: true });
+  expect(await run('backup status')).toMatch(/^exit 0.*^open-by-default: /ms);
 });
 
 test.concurrent('one directory serves a follower and its commands', async (context) => {

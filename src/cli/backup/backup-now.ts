@@ -35,7 +35,7 @@ export function registerSchedulerCommands(command: Command): void {
     .description('Show the archive’s state, lag and warnings')
     .addHelpText(
       'after',
-      '\nExit code: 1 if there are warnings, no archive is configured, or a follower is\nnot healthy, otherwise 0.',
+      '\nExit code: 1 if there are warnings other than open-by-default, no archive is\nconfigured, or a follower is not healthy, otherwise 0.',
     )
     .action(showStatus);
 }

@@ -25,7 +25,10 @@ export async function showFollowerStatus(client: SchedulerClient, flags: QueryFl
     noteCircumstances({ location: { archive: status.archive.place } });
 
   printResult(flags, status.archive, (paint) => renderFollower(printableAll(status), paint));
-  process.exitCode = status.healthy && status.warnings.length === 0 ? 0 : 1;
+
+  // Monitors read the exit code, and an archive without a key gets every write, as a scheduler's does.
+  const faults = status.warnings.filter(({ code }) => code !== 'open-by-default');
+  process.exitCode = status.healthy && faults.length === 0 ? 0 : 1;
 }
 
 function renderFollower(status: FollowerStatus, paint: Paint): string {
