@@ -7,7 +7,7 @@ import { printLine } from '../common/output.ts';
 import { forReader } from '../common/reader.ts';
 import { addConnectionOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 import { createObstacleWatch } from './obstacles.ts';
-import { progressView } from './scheduler-restart.ts';
+import { progressView, viewBefore } from './scheduler-restart.ts';
 
 /** The flags of a command that modifies the cluster. */
 export interface OperationFlags extends QueryFlags {
@@ -68,7 +68,7 @@ export async function operate<R extends ApiResponse>(
   connected?: SchedulerClient,
 ): Promise<void> {
   const client = connected ?? (await connect(flags));
-  const before = flags.wait === true ? await client.view() : null;
+  const before = flags.wait === true ? await viewBefore(client, flags) : null;
   const text = await client.post(operation.path, operation.body);
   const response = operation.parse(text);
   const isQuiet = flags.json === true;

@@ -9,6 +9,7 @@ import { printResult } from '../common/output.ts';
 import { addQueryOptions, connect, printAnswer, type QueryFlags } from '../common/scheduler-flags.ts';
 import { addOperationOptions, type OperationFlags, operate, type Result } from './operation.ts';
 import { planTree } from './plan-tree.ts';
+import { viewBefore } from './scheduler-restart.ts';
 
 export type PlanFlags = OperationFlags & { readonly force?: true };
 
@@ -102,7 +103,8 @@ export async function commandPlan(
   }).toString();
 
   const client = await connect(flags);
-  if (name === 'update' && (verb === 'start' || verb === 'resume')) warnOfOtherRelease(await client.view());
+  if (name === 'update' && (verb === 'start' || verb === 'resume'))
+    warnOfOtherRelease(await viewBefore(client, flags));
 
   await operate(
     flags,

@@ -12,6 +12,19 @@ import { knownCircumstances } from '../common/advised-options.ts';
 const RESTART_MS_MAX = 5 * 60_000;
 const RETRY_DELAY_MS = 500;
 
+/** Reads the cluster's state before an operation. With `--wait`, it also waits for a scheduler that has just started. */
+export async function viewBefore(
+  client: SchedulerClient,
+  { wait }: { readonly wait?: boolean },
+): Promise<PublishedView> {
+  try {
+    return await client.view();
+  } catch (error) {
+    if (wait !== true || !hasCode(error, 'not-ready')) throw error;
+    return await progressView(client);
+  }
+}
+
 /** Reads the cluster's state while an operation is in progress. If the scheduler is restarting, waits for it. */
 export async function progressView(client: SchedulerClient): Promise<PublishedView> {
   const { SchedulerClientError } = await import('../../runtime/http/scheduler-client.ts');
