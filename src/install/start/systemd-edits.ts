@@ -100,7 +100,8 @@ export function judgeEnvironment(
     if (role === 'scheduler') overriding = schedulerVariables(variables, values);
   } catch (error) {
     if (!(error instanceof OptionsError)) throw error;
-    problems.push(...error.problems.map(({ message }) => `its environment is invalid: ${message}`));
+    for (const { message, hint } of error.problems)
+      problems.push(`its environment is invalid: ${message}. ${String(hint)}`);
   }
 
   const notes = overriding

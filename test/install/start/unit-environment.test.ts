@@ -9,6 +9,7 @@ test.for([
   [{ ETCD_MESOS_BACKUP_KEY: '/key' }, 'ETCD_MESOS_BACKUP_KEY looks like a key'],
   [{ ETCD_MESOS_ARCHIVE_COPY: '$HOME/copy' }, 'no shell has replaced $HOME'],
   [{ NODE_COUNT: '3', NODE_MEM: '4096' }, 'NODE_MEM'],
+  [{ NODE_COUNT: '3', NODE_CPUS: '1' }, 'Set ETCD_MESOS_CPUS instead.'],
 ] as const)('a scheduler is not restarted with %j in its unit', ([variables, reason]) => {
   expect(problemsWith(variables)).toEqual([expect.stringContaining(reason)]);
 });
