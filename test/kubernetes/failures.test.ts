@@ -53,7 +53,15 @@ test('kube-apiserver keeps its objects and its watchers through every failure', 
     ),
   );
 
+  const awaitApiserver = (): Promise<unknown> =>
+    until(
+      'kube-apiserver',
+      PHASE_MS_MAX,
+      async () => (await plane.api.request('GET', '/readyz')).status === 200,
+    );
   const survive = async (name: string, failure: Failure): Promise<void> => {
+    // It takes writes before its start has ended, and is not live until then.
+    await awaitApiserver();
     await maps.awaitWrites();
     await trial.awaitArchived(maps.acks.at(-1)?.version ?? 1n);
     const sinceMs = clock.wallMs();
@@ -84,11 +92,7 @@ test('kube-apiserver keeps its objects and its watchers through every failure', 
     );
     for (const pid of programs) process.kill(pid, 'SIGKILL');
     await until('the programs to end', PHASE_MS_MAX, () => !programs.some(isRunning));
-    await until(
-      'kube-apiserver',
-      PHASE_MS_MAX,
-      async () => (await plane.api.request('GET', '/readyz')).status === 200,
-    );
+    await awaitApiserver();
     startScheduler();
   });
   await survive('the control plane is killed and started elsewhere', async () => {
