@@ -77,7 +77,9 @@ test('an operator that skips an observed generation does its work again, once', 
   expect((await runUndo(trial, command)).output).toContain('2 keys: already as they were');
   await trial.archived();
   const summary = await runCli(['backup', 'log', '--summary', '--from', to], trial.environment);
-  expect(summary.stdout).toMatch(/default\/edited .*\(back to an earlier value\)\n\n.*\(undone already\)/);
+  expect(summary.stdout).toMatch(
+    /default\/edited .*\(back to an earlier value\)\n.* changed spec\.percent\n\n.*\(undone already\)/,
+  );
 
   const inverse = await runUndo(trial, /To undo this:\n +(.*)/.exec(first.output)?.[1] ?? '');
   await operate(api, till);
