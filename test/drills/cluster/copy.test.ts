@@ -54,7 +54,7 @@ async function rememberArchive({ archive, scheduler }: RealCluster): Promise<() 
     const entries = readdirSync(archive, { recursive: true, withFileTypes: true });
     const files = entries
       .filter((entry) => entry.isFile() && !/(life|watch)\.json/.test(entry.name))
-      .filter((entry) => !entry.parentPath.endsWith('/catalogue'))
+      .filter((entry) => !/\/(catalogue|\.drafts)$/.test(entry.parentPath))
       .map((entry) => join(entry.parentPath, entry.name));
     const revision = (await scheduler().view()).archive?.archivedRevision;
     return { revision, files: new Map(files.sort().map((file) => [file, readFileSync(file)])) };
