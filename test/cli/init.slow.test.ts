@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, type TestContext, test } from 'vitest';
@@ -163,4 +163,29 @@ test.for([
     code: 2,
     stderr: expect.stringContaining(says),
   });
+});
+
+test('init takes a key from a variable only for the location that a variable names', async () => {
+  const { directory, archive } = newPaths();
+  const keyFile = join(dirname(directory), 'production.key');
+  const key = `${'7e57'.repeat(16)}\n`;
+  writeFileSync(keyFile, key);
+  const init = ['init', '--no-check', `--config=${directory}`, '--master=127.0.0.1:1'];
+  const onlyKey = { ETCD_MESOS_ARCHIVE_KEY_FILE: keyFile };
+  const production = { ...onlyKey, ETCD_MESOS_ARCHIVE: archive };
+
+  for (const variables of [onlyKey, production]) {
+    expect(await runCli([...init, `--archive=${archive}-staging`], variables)).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining(`--archive-key-file ${keyFile} from ETCD_MESOS_ARCHIVE_KEY_FILE`),
+    });
+    expect(existsSync(directory)).toBe(false);
+  }
+
+  const typed = [`--archive=${archive}-staging`, `--archive-key-file=${keyFile}`];
+  for (const flags of [[], [`--archive=${archive}`], typed]) {
+    expect(await runCli([...init, ...flags], production)).toMatchObject({ code: 0 });
+    expect(readFileSync(join(directory, 'archive.key'), 'utf8')).toBe(key);
+    rmSync(directory, { recursive: true });
+  }
 });

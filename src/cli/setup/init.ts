@@ -35,8 +35,10 @@ import { paintFor } from '../common/colours.ts';
 import { configOption } from '../common/directory-defaults.ts';
 import { integerParser, parsePath, parserOf } from '../common/option-values.ts';
 import { printLine } from '../common/output.ts';
+import { admitOverrides } from '../common/overrides.ts';
 import { showOptions } from '../help/table-options.ts';
 import { groupKind } from '../proxy/proxy-flags.ts';
+import { secretsOfOtherLocations } from './stray-secrets.ts';
 
 interface Flags extends Facts, ProxyAccess, Partial<Omit<AdoptionRequest, 'runWith'>> {
   readonly config?: string;
@@ -116,6 +118,7 @@ async function init(command: Command): Promise<void> {
   if (!flags.config) command.error('error: init needs --config with the name of a new directory');
   const directory = path.resolve(flags.config);
   await assertUnused(directory);
+  admitOverrides(command, secretsOfOtherLocations(given, inputs), directory);
 
   const { adopt } = flags;
   const adoption = adopt === undefined ? undefined : await prepareAdoption({ ...flags, adopt }, given);
