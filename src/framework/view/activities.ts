@@ -234,15 +234,15 @@ function taskChanges(
   return [activity(slot, text, after.state)];
 }
 
-function healthChanges(before: ClusterHealth | null, after: ClusterHealth): readonly Activity[] {
+export function healthChanges(before: ClusterHealth | null, after: ClusterHealth): readonly Activity[] {
   if (before?.state === after.state && before.healthyVoters === after.healthyVoters) return [];
-  return [
-    activity(
-      null,
-      `cluster is ${after.state}`,
-      `${after.healthyVoters} of ${after.voters} voters are healthy`,
-    ),
-  ];
+
+  // No voter counts as healthy during an election, or before its first answer to a scheduler that has just started.
+  const reason =
+    after.leader === null
+      ? 'no member has reported a leader'
+      : `${after.healthyVoters} of ${after.voters} voters are healthy`;
+  return [activity(null, `cluster is ${after.state}`, reason)];
 }
 
 function join(...parts: readonly string[]): string {

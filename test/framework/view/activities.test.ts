@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { recordChanges } from '../../../src/framework/view/activities.ts';
+import { healthChanges, recordChanges } from '../../../src/framework/view/activities.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import type { Disruption } from '../../../src/protocol/record/open-changes.ts';
 import { disruption, record, seat } from '../fixtures.ts';
@@ -63,4 +63,12 @@ test('says that a cluster is created only if it is, and not when a takeover lear
     recordChanges(before, record({ epoch: { ...epoch, ...changes } })).map(({ text }) => text);
   expect(textsOf({ phase: 'formed', number: 9 })).toEqual([expect.stringContaining('has formed')]);
   expect(textsOf({ phase: 'preparing', attempt: 2 })).toEqual(['creating the cluster (epoch 1, attempt 2)']);
+});
+
+test.for([
+  [{ state: 'unknown', healthyVoters: 0, leader: null }, 'no member has reported a leader'],
+  [{ state: 'degraded', healthyVoters: 0, leader: null }, 'no member has reported a leader'],
+  [{ state: 'degraded', healthyVoters: 2, leader: '7' }, '2 of 3 voters are healthy'],
+] as const)('the reason for the health %j is: %s', ([health, reason]) => {
+  expect(healthChanges(null, { ...health, voters: 3 })).toMatchObject([{ reason }]);
 });
