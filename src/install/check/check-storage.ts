@@ -12,7 +12,7 @@ import { findOurs } from '../../framework/adoption/found-seats.ts';
 import { FOLLOWED_HINT } from '../../framework/adoption/initial-data.ts';
 import { NONE } from '../../protocol/options/declined.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
-import { isKeyUnchosen, UNCHOSEN_ARCHIVE_KEY } from '../../protocol/options/unchosen.ts';
+import { isKeyUnchosen, newArchiveRefusal } from '../../protocol/options/unchosen.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { PlaceName } from '../../protocol/record/recovery.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
@@ -89,10 +89,7 @@ export async function checkPlace(
   if (access.rehearsed)
     return [judged(archive ? 'passed' : 'warning', `${holds}. A rehearsal only reads it`)];
   const isFirst = name === 'archive' && !archive && record !== null && lacksFirstArchive(record);
-  if (isFirst && isKeyUnchosen(options)) {
-    const { message, hint } = UNCHOSEN_ARCHIVE_KEY;
-    return [judged('failed', sentences`${holds}, and ${message}`, hint)];
-  }
+  if (isFirst && isKeyUnchosen(options)) throw newArchiveRefusal(given);
   const own = name === 'archive' && record?.archive?.made === true ? record.archive : null;
   if (!archive && own !== null && own.id !== options.archiveGivenUp)
     return [judged('failed', `${given} lacks this cluster’s archive`, `Mount or name ${own.place}.`)];
