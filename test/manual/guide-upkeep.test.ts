@@ -95,9 +95,7 @@ test('docs/upgrade.md from the last release, a changed option, and a newer etcd'
   };
   installBuild(directory);
   await expectAllRestarted('docs/upgrade.md', 'Under systemd or Marathon');
-  expect(await operator.run('etcd-mesos start --config ~/etcd')).not.toMatch(
-    /older release|Start or restart/,
-  );
+  expect(await operator.run('etcd-mesos start --config ~/etcd')).not.toMatch(/still runs|Start or restart/);
 
   await expectAllRestarted('docs/configure.md', 'Change an option');
 

@@ -43,7 +43,9 @@ test('a cluster loses no write from its install by the last release to its unins
   installBuild(home);
   const upgrade = succeeded(await start());
   expect(upgrade).toContain('The directory’s archive-keep-fulls has no effect');
-  expect(upgrade).toMatch(/etcd-proxy-etcd still runs an older release.*systemctl restart etcd-proxy-etcd/);
+  expect(upgrade).toMatch(
+    new RegExp(`etcd-proxy-etcd still runs ${LAST_RELEASE.name}\\..*systemctl restart etcd-proxy-etcd`),
+  );
   await followAdvice(upgrade);
   await writer.expectProgress();
 
