@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { globSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
-import { TLS_KEY } from '../../src/backup/format/object-keys.ts';
+import { CATALOGUE_PREFIX, TLS_KEY } from '../../src/backup/format/object-keys.ts';
 import { createOrderKey } from '../../src/protocol/signature.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { startSecondSite } from '../recovery/second-site.ts';
@@ -94,7 +94,11 @@ test('a try with a missing or wrong file names it and changes nothing, and the r
   await operator.follow({ ...steps.start, output: '…' }, steps.status);
   for (const content of [null, secret()])
     await withFile(own('admin.token'), content, () => expectNamed(steps.recover, 'admin.token'));
-  expect(contents().map(([file]) => file)).toEqual(expect.arrayContaining(before.map(([file]) => file)));
+
+  // A scheduler with the right keys updates the catalogue, which replaces its older files.
+  const lasting = before.map(([file]) => file).filter((file) => !file.includes(`/${CATALOGUE_PREFIX}`));
+  expect(contents().map(([file]) => file)).toEqual(expect.arrayContaining(lasting));
+
   await operator.follow(steps.recover);
   await withFile(own('proxy.token'), null, () => expectNamed(steps.proxy, 'proxy.token'));
   await withFile(own('proxy.token'), secret(), async () => {
