@@ -38,7 +38,7 @@ import { printLine } from '../common/output.ts';
 import { admitOverrides } from '../common/overrides.ts';
 import { showOptions } from '../help/table-options.ts';
 import { groupKind } from '../proxy/proxy-flags.ts';
-import { secretsOfOtherLocations } from './stray-secrets.ts';
+import { secretsFromVariables } from './stray-secrets.ts';
 
 interface Flags extends Facts, ProxyAccess, Partial<Omit<AdoptionRequest, 'runWith'>> {
   readonly config?: string;
@@ -118,7 +118,7 @@ async function init(command: Command): Promise<void> {
   if (!flags.config) command.error('error: init needs --config with the name of a new directory');
   const directory = path.resolve(flags.config);
   await assertUnused(directory);
-  admitOverrides(command, secretsOfOtherLocations(given, inputs), directory);
+  admitOverrides(command, secretsFromVariables(inputs), directory);
 
   const { adopt } = flags;
   const adoption = adopt === undefined ? undefined : await prepareAdoption({ ...flags, adopt }, given);
