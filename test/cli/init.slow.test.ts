@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, type TestContext, test } from 'vitest';
@@ -165,27 +165,41 @@ test.for([
   });
 });
 
-test('init takes a key from a variable only for the location that a variable names', async () => {
+test.for([
+  ['archive-key-file', 'ETCD_MESOS_ARCHIVE_KEY_FILE', 'archive.key'],
+  ['order-key-file', 'ETCD_MESOS_ORDER_KEY_FILE', 'order-key.pem'],
+  ['api-roles-file', 'ETCD_MESOS_API_ROLES_FILE', 'roles'],
+] as const)('init copies another cluster’s %s only if it is typed', async ([option, variable, file]) => {
+  const [production, staging] = [newPaths(), newPaths()];
+  const initOf = ({ directory, archive }: typeof staging): readonly string[] => [
+    ...['init', '--no-check', '--master=127.0.0.1:1'],
+    ...[`--config=${directory}`, `--archive=${archive}`],
+  ];
+  expect(await runCli(initOf(production))).toMatchObject({ code: 0 });
+  const secret = join(dirname(production.directory), file);
+  copyFileSync(join(production.directory, file), secret);
+  const variables = { [variable]: secret };
+
+  expect(await runCli(initOf(staging), variables)).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining(`--${option} from ${variable}`),
+  });
+  expect(existsSync(staging.directory)).toBe(false);
+
+  expect(await runCli([...initOf(staging), `--${option}=${secret}`], variables)).toMatchObject({ code: 0 });
+  expect(readFileSync(join(staging.directory, file), 'utf8')).toContain(readFileSync(secret, 'utf8'));
+});
+
+test('check names an option that is ignored', async () => {
   const { directory, archive } = newPaths();
-  const keyFile = join(dirname(directory), 'production.key');
-  const key = `${'7e57'.repeat(16)}\n`;
-  writeFileSync(keyFile, key);
-  const init = ['init', '--no-check', `--config=${directory}`, '--master=127.0.0.1:1'];
-  const onlyKey = { ETCD_MESOS_ARCHIVE_KEY_FILE: keyFile };
-  const production = { ...onlyKey, ETCD_MESOS_ARCHIVE: archive };
+  await runCli([
+    'init',
+    '--no-check',
+    `--config=${directory}`,
+    '--master=127.0.0.1:1',
+    `--archive=${archive}`,
+  ]);
 
-  for (const variables of [onlyKey, production]) {
-    expect(await runCli([...init, `--archive=${archive}-staging`], variables)).toMatchObject({
-      code: 2,
-      stderr: expect.stringContaining(`--archive-key-file ${keyFile} from ETCD_MESOS_ARCHIVE_KEY_FILE`),
-    });
-    expect(existsSync(directory)).toBe(false);
-  }
-
-  const typed = [`--archive=${archive}-staging`, `--archive-key-file=${keyFile}`];
-  for (const flags of [[], [`--archive=${archive}`], typed]) {
-    expect(await runCli([...init, ...flags], production)).toMatchObject({ code: 0 });
-    expect(readFileSync(join(directory, 'archive.key'), 'utf8')).toBe(key);
-    rmSync(directory, { recursive: true });
-  }
+  const { stderr } = await runCli(['check', `--config=${directory}`, '--archive-format=2']);
+  expect(stderr).toContain('--archive-format has no effect');
 });

@@ -181,6 +181,19 @@ test('services keep working with the edits of their operator', async (context) =
   await expectBothRestart();
 });
 
+test('check finds a variable of the installed unit that the scheduler would refuse', async (context) => {
+  const { init, run, attempt, start } = await openSite(context, onSystemd);
+  const check = 'etcd-mesos check --config etcd';
+  await init();
+  succeeded(await start());
+
+  await run(dropIn(SCHEDULER, 'Environment=ETCD_MESOS_LOG_LEVEL=debug'));
+  expect(succeeded(await attempt(check))).not.toContain(`${SCHEDULER} w`);
+
+  await run(dropIn(SCHEDULER, 'Environment=NODE_COUNT=1 SNAPSHOT_COUNT=10000'));
+  expect(failed(await attempt(check))).toMatch(/would not start.*Set ETCD_MESOS_SNAPSHOT_COUNT/s);
+});
+
 test('a plan names what systemd overrides and whose tokens change, and no file is too large for it', async (context) => {
   const { init, attempt, run, start, edit } = await openSite(context, onSystemd);
   const plan = async (): Promise<string> => succeeded(await start('--dry-run'));

@@ -22,6 +22,7 @@ import { judgeMaster, judgePermissions, readMesos } from './check-master.ts';
 import { checkOldCluster } from './check-old-cluster.ts';
 import { judgeRoom } from './check-room.ts';
 import { checkPlace, judgeState, readRecord } from './check-storage.ts';
+import { checkUnit } from './check-unit.ts';
 import { checkQuota, checkReleases, type Installed, judgeMoves } from './check-update.ts';
 
 /** The places wait for the record, and need some of their time for themselves. */
@@ -32,6 +33,8 @@ interface Circumstances {
   readonly fileKeys?: readonly OptionKey[] | undefined;
   /** Whether a bare service is about to get a directory. */
   readonly isAdoption?: boolean;
+  /** The directory that the options come from, if `start` may have installed it on this host. */
+  readonly directory?: string | undefined;
 }
 
 /**
@@ -42,7 +45,7 @@ export async function checkSetup(
   options: SchedulerOptions,
   clock: Clock,
   signal: AbortSignal,
-  { fileKeys = FILE_KEYS, isAdoption = false }: Circumstances = {},
+  { fileKeys = FILE_KEYS, isAdoption = false, directory }: Circumstances = {},
 ): Promise<SetupCheck> {
   const bounded = <T>(work: (signal: AbortSignal) => Promise<T>, limitMs = TOPIC_MS_MAX): Promise<T> =>
     withDeadline(clock, limitMs, signal, work);
@@ -118,6 +121,11 @@ export async function checkSetup(
       'options',
       'the files',
       bounded(() => checkFiles(options, fileKeys.filter(hasNoTopic), clock)),
+    ),
+    linesAbout(
+      'options',
+      'systemd',
+      bounded(async () => (directory === undefined ? [] : checkUnit(options.frameworkName, directory))),
     ),
   ]);
   signal.throwIfAborted();

@@ -353,7 +353,7 @@ function portsOf(
   };
 }
 
-export async function readOptions(inputs: SchedulerInputs, signal: AbortSignal): Promise<ResolvedOptions> {
+async function readOptions(inputs: SchedulerInputs, signal: AbortSignal): Promise<ResolvedOptions> {
   return resolveOptions({ ...inputs, file: await readConfigFile(inputs, signal) });
 }
 

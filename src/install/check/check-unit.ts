@@ -1,0 +1,36 @@
+import { existsSync } from 'node:fs';
+import path from 'node:path';
+import { describeError } from '../../base/errors.ts';
+import { OPTIONS_FILE } from '../../protocol/options/directory-options.ts';
+import { readSettings } from '../setup/command-defaults.ts';
+import { serviceOf, unitFileOf } from '../setup/systemd.ts';
+import { parseUnit } from '../start/systemd-drop-ins.ts';
+import { judgeEnvironment } from '../start/systemd-edits.ts';
+import { serviceEnvironment } from '../start/systemd-environment.ts';
+import { managerEnvironment, readInstalledUnit } from '../start/systemd-host.ts';
+import { type Judged, judged } from './check-line.ts';
+
+/** A unit runs whichever release is installed, so its variables must be judged before a new one is. */
+export async function checkUnit(frameworkName: string, directory: string): Promise<readonly Judged[]> {
+  const service = serviceOf('scheduler', frameworkName);
+  if (!existsSync(unitFileOf(service))) return [];
+
+  try {
+    const problems = await findRefusedVariables(service, directory);
+    return problems.map((problem) =>
+      judged('failed', `${service} would not start: ${problem}`, `See systemctl cat ${service}`),
+    );
+  } catch (error) {
+    const cause = `the variables of ${service} were not read: ${describeError(error)}`;
+    return [judged('unknown', cause, 'To observe this, run the check as root.')];
+  }
+}
+
+async function findRefusedVariables(service: string, directory: string): Promise<readonly string[]> {
+  const { text, dropIns } = await readInstalledUnit(service);
+  const sources = { ...(await managerEnvironment()), planned: {} };
+  const { variables } = await serviceEnvironment([...parseUnit(text, service), ...dropIns], sources);
+
+  const values = await readSettings(path.join(directory, OPTIONS_FILE));
+  return judgeEnvironment({ role: 'scheduler', service }, values, variables, '').problems;
+}
