@@ -133,11 +133,12 @@ test.concurrent('with a directory the commands name it, unless a flag overrides 
 test.concurrent('without a terminal, every line is JSON', async (context) => {
   const trial = await startTrial(context);
   const flags = { ...(await createFlags(trial, trial.path('state'))), archive: trial.archive };
-  const follower = startServer(context, [...FOLLOW, ...toArguments(flags)], trial.env);
+  const follower = startServer(context, [...FOLLOW, ...withPlainArchive(toArguments(flags))], trial.env);
 
-  await until('the first test restore', WAIT_MS_MAX, () =>
-    follower.output().includes('verification finished'),
-  );
+  await until('the first test restore', WAIT_MS_MAX, () => {
+    follower.assertRunning();
+    return follower.output().includes('verification finished');
+  });
   expect(await follower.stop('SIGTERM')).toBe(0);
 
   const lines = follower.output().trimEnd().split('\n');
