@@ -45,7 +45,9 @@ export async function mountDirectory(context: TestContext, parent: string): Prom
 
   const mount = async (): Promise<ChildProcess> => {
     const rates = ['write', 'read'].map((way) => `--${way}-rate=${Math.round(USUAL_BYTES_PER_MS * 1_000)}`);
-    const child = spawnInOwnSession(['bindfs', '-f', ...rates, source, mountPoint], process.env);
+    // Between two mounts, the service may take the bare folder for an emptied location, and begin to fill it again.
+    const flags = ['-f', '-o', 'nonempty', ...rates];
+    const child = spawnInOwnSession(['bindfs', ...flags, source, mountPoint], process.env);
     await until('the mount', WAIT_MS, () => run('mountpoint', [mountPoint]));
     return child;
   };
