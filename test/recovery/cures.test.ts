@@ -100,9 +100,12 @@ test('a cluster whose hosts all get new addresses comes back with every write, w
   await expectAccepted(await trial.issue('alice'), trial.record().seats);
 });
 
-test('an archive that cannot be opened does not fill the quota, and has a gap afterwards', async (context) => {
+test('an absent archive and a full spool do not fill the quota, and the archive has a gap afterwards', async (context) => {
   const trial = await startRecoveryTrial(context);
-  const args = ['--archive', trial.archive, '--quota-backend-bytes=48MiB', '--auto-compaction-retention=1s'];
+  const args = [
+    ...['--archive', trial.archive, '--archive-spool-size=1MiB'],
+    ...['--quota-backend-bytes=48MiB', '--auto-compaction-retention=1s'],
+  ];
   trial.start(...args);
   const [leader] = await trial.members();
   await trial.awaitArchived(1n);
@@ -111,8 +114,9 @@ test('an archive that cannot be opened does not fill the quota, and has a gap af
   symlinkSync(join(trial.directory, 'not/mounted'), trial.archive);
   trial.start(...args);
 
-  const put = () =>
-    withClient(leader, (client, signal) => client.put('history', 'x'.repeat(MIB / 8), signal));
+  // The spool is compressed, and would hold any number of equal values.
+  const value = (): string => randomBytes(MIB / 16).toString('hex');
+  const put = () => withClient(leader, (client, signal) => client.put('history', value(), signal));
   for (let writtenMb = 0; writtenMb < 64; writtenMb += 1 / 8) {
     await put();
     // The last fifth of so small a quota is written faster than any compaction. Small writes update etcd's figure.
