@@ -8,6 +8,7 @@ export const WAIT_MS_MAX = 180_000;
 const SHOWN_LINES = 25;
 
 export interface Server {
+  readonly pid: number | undefined;
   readonly output: () => string;
   readonly signal: (name: NodeJS.Signals) => void;
   /** Resolves with the exit code. */
@@ -33,6 +34,7 @@ export function startServer(
   }
 
   const server: Server = {
+    pid: child.pid,
     output: () => output.split('\n').slice(-SHOWN_LINES).join('\n'),
     signal: (name) => void child.kill(name),
     stop: async (signal) => {

@@ -14,6 +14,7 @@ import { type Archive, loadEpoch, upgradeArchive } from '../../../src/backup/log
 import { findLogEnd } from '../../../src/backup/log/log-end.ts';
 import { readReports } from '../../../src/backup/log/recovery-reports.ts';
 import { readSideDocument } from '../../../src/backup/log/side-document.ts';
+import { UnwatchedTimeError } from '../../../src/backup/restore/inexact-time.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import type { RestoreTarget } from '../../../src/backup/restore/restore-target.ts';
 import { allFulls } from '../../../src/backup/restore/single-backup.ts';
@@ -99,6 +100,15 @@ async function expectRestores(archive: Archive, moments: readonly Moment[]): Pro
   }
 }
 
+/** The first catalogue takes over the results of the test restores. */
+async function expectGainsCatalogue(archive: Archive): Promise<void> {
+  const results = await readSideDocument(archive, TESTS_KEY, z.object({ record: z.unknown() }), never);
+  await enterListed(archive, never);
+
+  const { number, catalogue, earlierKeys } = await readCatalogue(archive, never);
+  expect([number, earlierKeys, catalogue.tests]).toEqual([1, [], results.document?.record ?? null]);
+}
+
 describe.for(listSamples('open', 'closed', 'bucket', 'follower'))(
   'the $kind archive of release $release',
   (name) => {
@@ -114,14 +124,13 @@ describe.for(listSamples('open', 'closed', 'bucket', 'follower'))(
       }
     });
 
-    test('gains a catalogue with all its backups and results, and restores the same without it', async (context) => {
+    test('has or gains a catalogue with all its backups, and restores the same without it', async (context) => {
       const sample = unpackSample(context, name);
       const archive = await open(sample);
-      const results = await readSideDocument(archive, TESTS_KEY, z.object({ record: z.unknown() }), never);
+      if (!isAtLeast(name.release, '0.10')) await expectGainsCatalogue(archive);
 
-      await enterListed(archive, never);
-      const { number, catalogue, earlierKeys } = await readCatalogue(archive, never);
-      expect([number, earlierKeys, catalogue.tests]).toEqual([1, [], results.document?.record ?? null]);
+      const { number, catalogue, damage } = await readCatalogue(archive, never);
+      expect([damage, catalogue.losses]).toEqual([null, []]);
       expect(catalogue.fulls).toMatchObject(
         (await allFulls(archive, never)).map((full) => ({ name: full.name })),
       );
@@ -242,5 +251,15 @@ test.for(listSamples('follower'))(
     const [ended = expect.unreachable()] = sample.witness.moments;
 
     await expectRestores(await open(sample), [{ ...ended, pin: 'end-of-epoch-1' }]);
+  },
+);
+
+test.for(listSamples('follower').filter(({ release }) => isAtLeast(release, '0.10')))(
+  'an archive of release $release knows when no archiver was watching',
+  async (name, context) => {
+    const sample = unpackSample(context, name);
+    const atMs = sample.witness.unwatchedAtMs ?? expect.unreachable();
+
+    await expect(restore(await open(sample), 2, { kind: 'time', atMs })).rejects.toThrow(UnwatchedTimeError);
   },
 );

@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { readAdoptionNote } from '../../../src/install/setup/adoption-note.ts';
 import { packageOptionsOf } from '../../../src/install/setup/dcos.ts';
 import { marathonAppOf } from '../../../src/install/setup/marathon.ts';
 import { platformOf } from '../../../src/install/setup/platform-name.ts';
@@ -83,6 +84,20 @@ describe.for(listSamples('installed'))('of release $release,', (name) => {
   });
 });
 
+test.for(listSamples('open').filter(({ release }) => isAtLeast(release, '0.10')))(
+  'the directory that release $release has written for a bare scheduler names its cluster',
+  async (name, context) => {
+    const { directory } = unpackSample(context, name);
+    const adopted = join(directory, 'adopted');
+    assertComplete(await readSetup(adopted));
+    expect(await readOptions(adopted)).toEqual(readJson(join(adopted, 'options.json')));
+
+    const note = await readAdoptionNote(adopted);
+    expect(note).toEqual(readJson(join(adopted, 'adopted.json')));
+    expect(readFileSync(join(directory, 'state/record'), 'utf8')).toContain(`"cluster":"${note?.cluster}"`);
+  },
+);
+
 test.for(listSamples('follower'))(
   'a follower’s directory of release $release leads to its archive',
   async (name, context) => {
@@ -90,6 +105,7 @@ test.for(listSamples('follower'))(
 
     const list = ['backup', 'list', '--json', `--config=${join(directory, 'state-config')}`];
     const { epochs } = JSON.parse(outputOf(await runCli(list, {}, null, PHASE_MS_MAX)));
-    expect(epochs).toMatchObject(witness.moments.map(({ epoch }) => ({ document: { epoch } })));
+    const witnessed = new Set(witness.moments.map(({ epoch }) => epoch));
+    expect(epochs).toMatchObject([...witnessed].map((epoch) => ({ document: { epoch } })));
   },
 );

@@ -1,7 +1,7 @@
 import { globSync, readFileSync, rmSync } from 'node:fs';
 import { type Server, startServer } from '../../follow/server.ts';
-import { freePorts, until } from '../../wait.ts';
-import { listAll } from './etcdctl.ts';
+import { clock, freePorts, until } from '../../wait.ts';
+import { listAll, put } from './etcdctl.ts';
 import type { Witness } from './sample.ts';
 import { type Archiver, readView, WAIT_MS_MAX, type Workshop } from './workshop.ts';
 
@@ -14,7 +14,7 @@ interface Etcd {
 /** A follower whose etcd is emptied once, and another that is refused because it follows another etcd. */
 export async function writeFollower(shop: Workshop): Promise<Omit<Witness, 'commit'>> {
   const etcd = await startEtcd(shop, 'own');
-  const follower = await startFollower(shop, etcd, 'state');
+  let follower = await startFollower(shop, etcd, 'state');
   const ended = await shop.archiveMoment(follower);
 
   await etcd.startEmpty();
@@ -23,8 +23,18 @@ export async function writeFollower(shop: Workshop): Promise<Omit<Witness, 'comm
   );
   const moments = [ended, await shop.archiveMoment(follower, 2)];
 
+  let unwatchedAtMs: number | undefined;
+  if (shop.isSince('0.10')) {
+    await follower.stop();
+    unwatchedAtMs = await writeUnwatched(etcd);
+    follower = await startFollower(shop, etcd, 'state');
+    moments.push(await shop.archiveMoment(follower, 2));
+  }
+
   if (shop.isSince('0.9')) {
-    const refused = await startFollower(shop, await startEtcd(shop, 'other'), 'refused');
+    // Otherwise the other cluster ID ends it before it has found the living writer, and it remembers nothing.
+    const flags = shop.isSince('0.10') ? ['--take-over-epoch=2'] : [];
+    const refused = await startFollower(shop, await startEtcd(shop, 'other'), 'refused', flags);
     await until('the refusal', WAIT_MS_MAX, () =>
       readFileSync(shop.path('refused/record'), 'utf8').includes('foreignArchiveId'),
     );
@@ -35,7 +45,19 @@ export async function writeFollower(shop: Workshop): Promise<Omit<Witness, 'comm
   const spooled = await shop.spoolMoment(follower, 2);
   shop.keep('state');
   shop.keep('state-config');
-  return { moments, spooled };
+  return { moments, spooled, ...(unwatchedAtMs && { unwatchedAtMs }) };
+}
+
+/** Longer than a write may be under way to an archiver that runs. */
+const UNWATCHED_MS = 10_000;
+
+/** Makes two writes with a pause between them, and returns the time in its middle. */
+async function writeUnwatched({ url }: Etcd): Promise<number> {
+  await put(url, 'overwritten', 'before the pause');
+  const middleMs = clock.wallMs() + UNWATCHED_MS / 2;
+  await clock.sleep(UNWATCHED_MS);
+  await put(url, 'overwritten', 'after the pause');
+  return middleMs;
 }
 
 async function startEtcd(shop: Workshop, name: string): Promise<Etcd> {
@@ -65,7 +87,12 @@ async function startEtcd(shop: Workshop, name: string): Promise<Etcd> {
   return { url, startEmpty };
 }
 
-async function startFollower(shop: Workshop, { url }: Etcd, state: string): Promise<Archiver> {
+async function startFollower(
+  shop: Workshop,
+  { url }: Etcd,
+  state: string,
+  flags: readonly string[] = [],
+): Promise<Archiver> {
   const [port] = await freePorts(1);
   const options = {
     endpoints: url,
@@ -76,7 +103,7 @@ async function startFollower(shop: Workshop, { url }: Etcd, state: string): Prom
   };
   shop.write(`${state}-config/follower.json`, JSON.stringify(options));
 
-  const server = shop.serve('backup', 'follow', `--config=${shop.path(`${state}-config`)}`);
+  const server = shop.serve('backup', 'follow', `--config=${shop.path(`${state}-config`)}`, ...flags);
   return {
     etcdUrl: () => url,
     archive: async () => (await readView(server, `http://127.0.0.1:${port}/v1/follower`)).archive,

@@ -90,6 +90,23 @@ export class SampleCluster implements Archiver {
     return await this.#shop.run(...args, `--scheduler=${this.#apiUrl}`);
   }
 
+  /** Writes a configuration directory for the running scheduler. */
+  async adopt(directory: string, ...more: readonly string[]): Promise<void> {
+    const adopt = `--adopt=${this.#scheduler?.pid}`;
+    await this.#shop.run('init', `--config=${directory}`, adopt, '--no-check', ...more);
+  }
+
+  /** Leaves only `etcd-1`, so that the names have a gap. A paused member is the first to go. */
+  async shrinkWithGap(): Promise<void> {
+    await this.command('pod', 'pause', 'etcd-0', '--wait');
+    await this.command('scale', '1', '--wait');
+
+    this.#memberUrl = await until('one member with one volume', WAIT_MS_MAX, async () => {
+      const { endpoints } = await this.view();
+      return this.#volumes().length === 1 && endpoints.client[0];
+    });
+  }
+
   /** From here on, clients go through the release's proxy. */
   async startProxy(...more: readonly string[]): Promise<void> {
     const [port, statusPort] = await freePorts(2);

@@ -51,6 +51,8 @@ export interface Witness {
   readonly moments: readonly Moment[];
   /** Only the spool has the last writes of this moment. */
   readonly spooled?: Moment;
+  /** A time between two writes that were made while no archiver ran. */
+  readonly unwatchedAtMs?: number;
   /** The cluster of each folder that has a record. */
   readonly clusters?: Readonly<Record<string, SeenCluster>>;
   /** The options that were typed for each configuration directory. */

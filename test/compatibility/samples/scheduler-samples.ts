@@ -57,8 +57,17 @@ export async function writeOpen(shop: Workshop): Promise<Seen> {
   cluster.keepVolumes();
   await cluster.keepProxy();
 
+  if (shop.isSince('0.7')) await cluster.start();
+
+  if (shop.isSince('0.10')) {
+    await cluster.adopt('adopted', '--archive-key-file=none');
+    shop.keep('adopted');
+
+    await cluster.shrinkWithGap();
+    await keepRecord('gap', /"slots":\["etcd-1"\]/);
+  }
+
   if (shop.isSince('0.7')) {
-    await cluster.start();
     await fenceForMove(cluster.etcdUrl());
     await keepRecord('fenced', /"fencedBy"/);
   }

@@ -2,6 +2,7 @@ import { existsSync, globSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { describe, expect, type TestContext, test } from 'vitest';
 import type { StateStore } from '../../../src/base/ports.ts';
+import { versionsIn } from '../../../src/framework/archiving/version-log.ts';
 import { decodeBatches } from '../../../src/framework/timeline/timeline-entries.ts';
 import { createFileVolume } from '../../../src/member/file-volume.ts';
 import { clientUrlOf, peerUrlOf } from '../../../src/protocol/launch.ts';
@@ -117,6 +118,8 @@ describe.for(listSamples('open'))('the state directory of release $release', (na
     await expectVolumes(sample, record);
 
     if (isAtLeast(name.release, '0.3')) await expectTimeline(store, record);
+    if (isAtLeast(name.release, '0.10'))
+      expect(await versionsIn(store).load()).toMatchObject([{ archiveId: record.archive?.id }]);
     if (isAtLeast(name.release, '0.2')) {
       const reports = (await store.read('recoveries')).map((entry) => reportSchema.parse(JSON.parse(entry)));
       expect(reports.at(-1)?.id).toBe(record.recoveries.at(-1)?.id ?? expect.unreachable());
@@ -232,5 +235,5 @@ test('the samples have a record of each schema that a release has written', (con
     return contents.map((content) => jsonIn(content)['schemaVersion']);
   });
 
-  expect(schemas).toEqual(expect.arrayContaining([3, 4, 5, 6, 7, 8, 9, 10]));
+  expect(schemas).toEqual(expect.arrayContaining([3, 4, 5, 6, 7, 8, 9, 10, 11]));
 });
