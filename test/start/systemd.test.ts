@@ -188,10 +188,10 @@ test('check finds a variable of the installed unit that the scheduler would refu
   succeeded(await start());
 
   await run(dropIn(SCHEDULER, 'Environment=ETCD_MESOS_LOG_LEVEL=debug'));
-  expect(succeeded(await attempt(check))).not.toContain(`${SCHEDULER} w`);
+  expect(succeeded(await attempt(check))).not.toContain(`variables of ${SCHEDULER}`);
 
   await run(dropIn(SCHEDULER, 'Environment=NODE_COUNT=1 SNAPSHOT_COUNT=10000'));
-  expect(failed(await attempt(check))).toMatch(/would not start.*Set ETCD_MESOS_SNAPSHOT_COUNT/s);
+  expect(failed(await attempt(check))).toMatch(/would not start.*ETCD_MESOS_SNAPSHOT_COUNT/s);
 });
 
 test('a plan names what systemd overrides and whose tokens change, and no file is too large for it', async (context) => {
