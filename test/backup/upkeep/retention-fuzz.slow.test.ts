@@ -1,5 +1,10 @@
 import { expect } from 'vitest';
-import { CATALOGUE_PREFIX, fullDataKey } from '../../../src/backup/format/object-keys.ts';
+import {
+  CATALOGUE_PREFIX,
+  epochKey,
+  fullDataKey,
+  startOfFull,
+} from '../../../src/backup/format/object-keys.ts';
 import { type Archive, beginEpoch, createArchive, type Epoch } from '../../../src/backup/log/archive.ts';
 import { revisionOf } from '../../../src/backup/log/full.ts';
 import { findAncestry, readLogs } from '../../../src/backup/restore/ancestry.ts';
@@ -92,6 +97,22 @@ async function assertReadable(archive: Archive, from: bigint): Promise<void> {
   expect(next).toBe(ancestry.head + 1n);
 }
 
+/**
+ * Returns, for each epoch but the newest, its last backup before the period. An earlier one may be kept for an epoch that
+ * branches off sooner, and then need not lead to this one.
+ */
+function startsOfEndedEpochs(
+  restorables: readonly string[],
+  gone: ReadonlySet<string>,
+  sinceMs: number,
+): ReadonlyMap<string, string> {
+  const pairs = restorables.toSorted().map((name) => name.split(' ') as [string, string]);
+  const newest = pairs.at(-1)?.[0];
+  return new Map(
+    pairs.filter(([epoch, full]) => epoch !== newest && !gone.has(full) && startOfFull(full) <= sinceMs),
+  );
+}
+
 function copyOf(store: MemoryArchiveStore): MemoryArchiveStore {
   const copy = createMemoryArchiveStore({ grows: store.growing !== null });
   for (const [key, bytes] of store.objects) copy.objects.set(key, bytes);
@@ -100,6 +121,21 @@ function copyOf(store: MemoryArchiveStore): MemoryArchiveStore {
 
 const dataKeysIn = ({ objects }: MemoryArchiveStore): readonly string[] =>
   [...objects.keys()].filter((key) => !key.startsWith(CATALOGUE_PREFIX)).toSorted();
+
+/**
+ * A snapshot without its `full.json` does not tell its revision, so an epoch that was restored from its own may need it. It
+ * may then stay for as long as its epoch does, and so may the documents of the later epochs, which date it.
+ */
+function sparedAfter(lastRemoved: string | undefined, kept: readonly string[]): readonly string[] {
+  const [, backup, digits] = /^(epochs\/(\d+)\/fulls\/[^/]+)\/full\.json$/.exec(lastRemoved ?? '') ?? [];
+  const epoch = Number(digits);
+  if (backup === undefined || !kept.includes(epochKey(epoch))) return [];
+
+  const later = [2, 3, 4].filter((number) => number > epoch).map(epochKey);
+  if (!later.some((key) => kept.includes(key))) return [];
+
+  return [`${backup}/data`, ...later.filter((key) => !kept.includes(key))];
+}
 
 fuzzTest(
   'retained data in a random archive remains restorable after every deletion',
@@ -113,6 +149,7 @@ fuzzTest(
     if (plan.fulls.length > 0) reach('full backups are removed');
     if (plan.epochs.length > 0) reach('epochs are removed');
     const gone = new Set(plan.fulls.map(({ name }) => name));
+    const starts = startsOfEndedEpochs([...before.keys()], gone, nowMs - policy.keepMs);
     const keys = (await Array.fromAsync(removalsOf(archive, plan, never))).flat();
     const stops = new Set([
       0,
@@ -126,6 +163,7 @@ fuzzTest(
       for (const [name, last] of before) {
         const [epoch = '', full = ''] = name.split(' ');
         if (gone.has(full) || plan.epochs.includes(Number(epoch))) continue;
+        if (full < (starts.get(epoch) ?? '')) continue;
         const what = `${name} after ${stop} removals of ${keys.length}`;
         if (full !== plan.wayBack) expect(left.get(name), what).toBe(last);
         // Only the full backup itself must remain restorable.
@@ -141,7 +179,9 @@ fuzzTest(
       await retain(place, policy, { clock: { ...clock, wallMs: () => nowMs }, signal: never });
       const whole = copyOf(store);
       for (const key of keys) await whole.remove(key, never);
-      expect(dataKeysIn(place.store)).toEqual(dataKeysIn(whole));
+      const wanted = dataKeysIn(whole);
+      const spared = sparedAfter(keys[stop - 1], wanted);
+      expect(dataKeysIn(place.store).filter((key) => !spared.includes(key))).toEqual(wanted);
     }
   },
 );
