@@ -136,7 +136,6 @@ test.concurrent('an archive that is unencrypted by default fails no monitor', as
 
   setKey(undefined);
   follow();
-  await awaitAnswer('health', { healthy: true });
   expect(await run('backup status')).toMatch(/^exit 0.*^open-by-default: /ms);
 });
 

@@ -10,6 +10,7 @@ import { formatBytes } from '../../base/quantities.ts';
 import { type BackupAnswer, backupAnswerSchema } from '../../protocol/api/answers.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { knownCircumstances } from '../common/advised-options.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
 import { printLine } from '../common/output.ts';
 import { forReader } from '../common/reader.ts';
@@ -35,7 +36,7 @@ export function registerSchedulerCommands(command: Command): void {
     .description('Show the archive’s state, lag and warnings')
     .addHelpText(
       'after',
-      '\nExit code: 1 if there are warnings other than open-by-default, no archive is\nconfigured, or a follower is not healthy, otherwise 0.',
+      '\nExit code: 1 if there are warnings other than open-by-default, no archive is\nconfigured, or a follower is not healthy, otherwise 0. A follower that is\nstarting gets up to a minute.',
     )
     .action(showStatus);
 }
@@ -88,6 +89,8 @@ function describe(answer: BackupAnswer): Message {
 
 async function showStatus(flags: QueryFlags, running: Command): Promise<void> {
   const client = await connect({ ...flags, scheduler: await findArchiver(running) });
+  if (knownCircumstances().isFollower) return await showFollowerStatus(client, flags);
+
   const view = await client.view().catch((error: unknown) => {
     if (hasCode(error, 'is-follower')) return null;
     throw error;

@@ -1,7 +1,10 @@
+import pRetry from 'p-retry';
 import { archiveSummary } from '../../assessment/archive-status.ts';
 import { copySummary } from '../../assessment/copy-status.ts';
-import { formatAge } from '../../base/duration.ts';
+import { formatAge, formatDuration } from '../../base/duration.ts';
+import { hasCode } from '../../base/errors.ts';
 import { command, type Message, readMessage, sentences } from '../../base/message.ts';
+import type { Clock } from '../../base/ports.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import {
@@ -10,25 +13,68 @@ import {
   followerStatusSchema,
 } from '../../protocol/api/follower-status.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { knownCircumstances, noteCircumstances } from '../common/advised-options.ts';
 import type { Paint } from '../common/colours.ts';
-import { printResult } from '../common/output.ts';
+import { printNote, printResult } from '../common/output.ts';
 import { forReader } from '../common/reader.ts';
 import type { QueryFlags } from '../common/scheduler-flags.ts';
 import { archiveLines } from '../status/archive-lines.ts';
 import { paintPhrase } from '../status/paint-phrase.ts';
 
+/** A follower that starts may have to watch the archive for another writer, which takes up to 45 seconds. */
+const START_MS_MAX = 60_000;
+/** systemd reports a start before the process listens, which takes seconds on a busy host. */
+const LISTEN_MS_MAX = 8_000;
+const POLL_MS = 200;
+
 /** `backup status` of a follower. */
 export async function showFollowerStatus(client: SchedulerClient, flags: QueryFlags): Promise<void> {
-  const status = await client.read(FOLLOWER_PATH, followerStatusSchema);
+  const status = await readOnceStarted(() => readOnceListening(client), createSystemClock());
   if (knownCircumstances().directory === undefined)
     noteCircumstances({ location: { archive: status.archive.place } });
 
   printResult(flags, status.archive, (paint) => renderFollower(printableAll(status), paint));
+  process.exitCode = status.healthy && !hasFault(status) ? 0 : 1;
+}
 
-  // Monitors read the exit code, and an archive without a key gets every write, as a scheduler's does.
-  const faults = status.warnings.filter(({ code }) => code !== 'open-by-default');
-  process.exitCode = status.healthy && faults.length === 0 ? 0 : 1;
+async function readOnceListening(client: SchedulerClient): Promise<FollowerStatus> {
+  return await pRetry(() => client.read(FOLLOWER_PATH, followerStatusSchema), {
+    retries: LISTEN_MS_MAX / POLL_MS,
+    maxRetryTime: LISTEN_MS_MAX,
+    factor: 1,
+    minTimeout: POLL_MS,
+    shouldRetry: ({ error }) => hasCode(error, 'unreachable'),
+  });
+}
+
+/** Waits for a follower that is still starting, so that the exit code tells how its start has ended. */
+export async function readOnceStarted(
+  read: () => Promise<FollowerStatus>,
+  clock: Clock,
+): Promise<FollowerStatus> {
+  const { signal } = new AbortController();
+  const endMs = clock.monotonicMs() + START_MS_MAX;
+
+  let status = await read();
+  if (isStarting(status))
+    printNote(`the follower is starting; waiting up to ${formatDuration(START_MS_MAX)} for it`);
+
+  while (isStarting(status) && clock.monotonicMs() < endMs) {
+    await clock.sleep(POLL_MS, signal);
+    status = await read();
+  }
+  return status;
+}
+
+/** Until the archive is open, an endpoint counts as away before it has been asked. Later, every obstacle has a warning. */
+function isStarting(status: FollowerStatus): boolean {
+  return !status.healthy && (status.archive.state === 'starting' || !hasFault(status));
+}
+
+/** Monitors read the exit code, and an archive without a key gets every write, as a scheduler's does. */
+function hasFault({ warnings }: FollowerStatus): boolean {
+  return warnings.some(({ code }) => code !== 'open-by-default');
 }
 
 function renderFollower(status: FollowerStatus, paint: Paint): string {
