@@ -54,7 +54,6 @@ test('the page leads from the tarball to an undo and a whole restore, on a host 
 
   // As in an upgrade, the link leads to another directory, and the service runs on.
   await operator.run('mkdir /opt/older; ln -sfn older /opt/etcd-mesos');
-  await operator.follow(install);
   await operator.follow(...blocksUnder('docs/upgrade.md', 'A backup follower'));
   await operator.run('rmdir /opt/older');
 
