@@ -110,7 +110,8 @@ export function register(command: Command): void {
 async function init(command: Command): Promise<void> {
   const inputs = { argv: command.args, environment: process.env, file: null };
   const typed = givenOptions(inputs);
-  throwIfAny(readOptionTable(SCHEDULER_TABLE, inputs).findings.doubts);
+  const read = readOptionTable(SCHEDULER_TABLE, inputs);
+  throwIfAny(read.findings.doubts);
 
   const isNew = command.opts<Flags>().adopt === undefined;
   const given = process.stdin.isTTY && isNew ? await askForRest(command, typed) : typed;
@@ -118,7 +119,7 @@ async function init(command: Command): Promise<void> {
   if (!flags.config) command.error('error: init needs --config with the name of a new directory');
   const directory = path.resolve(flags.config);
   await assertUnused(directory);
-  admitOverrides(command, secretsFromVariables(inputs), directory);
+  admitOverrides(command, secretsFromVariables(read), directory);
 
   const { adopt } = flags;
   const adoption = adopt === undefined ? undefined : await prepareAdoption({ ...flags, adopt }, given);
