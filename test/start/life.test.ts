@@ -41,6 +41,12 @@ test('a cluster loses no write from its install by the last release to its unins
   await writer.expectProgress();
 
   installBuild(home);
+  const check = 'etcd-mesos check --config etcd';
+  await run('echo NODE_COUNT=3 >>/etc/mine.env; echo SNAPSHOT_COUNT=10000 >>/etc/mine.env');
+  expect(failed(await attempt(check))).toContain('etcd-mesos-etcd would not start');
+  await run("sed -i '/_COUNT=/d' /etc/mine.env");
+  expect(succeeded(await attempt(check))).not.toContain('would not start');
+
   const upgrade = succeeded(await start());
   expect(upgrade).toContain('The directory’s archive-keep-fulls has no effect');
   expect(upgrade).toMatch(

@@ -22,7 +22,9 @@ export async function checkUnit(frameworkName: string, directory: string): Promi
     );
   } catch (error) {
     const cause = `the variables of ${service} were not read: ${describeError(error)}`;
-    return [judged('unknown', cause, 'To observe this, run the check as root.')];
+    const advice =
+      process.getuid?.() === 0 ? `See systemctl cat ${service}` : 'To observe this, run the check as root.';
+    return [judged('unknown', cause, advice)];
   }
 }
 
