@@ -1,32 +1,18 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Clock } from '../../src/base/ports.ts';
 import { readOnceStarted } from '../../src/cli/backup/follower-status.ts';
-import type { FollowerView } from '../../src/protocol/api/follower-view.ts';
-import { AWAY, END_PIN, STANDBY, sampleFollower } from '../follower/sample-follower.ts';
-import { sampleArchive } from '../framework/sample-view.ts';
+import type { FollowerStatus } from '../../src/protocol/api/follower-status.ts';
+import { sampleFollower } from '../follower/sample-follower.ts';
 
-const OPENING: Partial<FollowerView> = {
-  role: 'starting',
-  endpoints: [AWAY],
-  archive: sampleArchive({ state: 'starting', lastFull: null }),
-};
-const BEFORE_FIRST_BACKUP: Partial<FollowerView> = { archive: sampleArchive({ lastFull: null }) };
-const WITHOUT_ETCD: Partial<FollowerView> = {
-  ...OPENING,
-  archive: sampleArchive({ state: 'no-member', lastFull: null }),
-};
-const WITHOUT_STORE: Partial<FollowerView> = { archive: sampleArchive({ state: 'away' }) };
+const NEVER = Number.POSITIVE_INFINITY;
 
-test.for<[string, Partial<FollowerView>, Partial<FollowerView>, number, boolean]>([
-  ['becomes the writer', OPENING, {}, 45_000, true],
-  ['becomes a standby', OPENING, STANDBY, 45_000, true],
-  ['takes its first backup', BEFORE_FIRST_BACKUP, {}, 45_000, true],
-  ['finds no etcd', OPENING, WITHOUT_ETCD, 45_000, false],
-  ['never ends its start', OPENING, OPENING, 60_000, false],
-  ['cannot store', WITHOUT_STORE, {}, 0, false],
-  ['has no etcd', WITHOUT_ETCD, {}, 0, false],
-  ['has only a warning', { endPins: [END_PIN] }, {}, 0, true],
-])('how long `backup status` waits for a follower that %s', async ([, first, later, waitMs, healthy]) => {
+test.for<[string, number | undefined, number, number]>([
+  ['is healthy at once', 0, 0, 0],
+  ['watches for another writer', 1_000, 45_000, 45_000],
+  ['never becomes healthy', 20_000, NEVER, 40_000],
+  ['has run for a minute', 60_000, NEVER, 0],
+  ['does not tell its age', undefined, NEVER, 0],
+])('how long `backup status` waits for a follower that %s', async ([, uptimeMs, healthyAtMs, waitMs]) => {
   const notes = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   onTestFinished(() => notes.mockRestore());
 
@@ -38,8 +24,14 @@ test.for<[string, Partial<FollowerView>, Partial<FollowerView>, number, boolean]
       nowMs += durationMs;
     },
   };
-  const status = await readOnceStarted(async () => sampleFollower(nowMs < 45_000 ? first : later), clock);
+  // The age stands still, as that of a follower which starts again and again.
+  const read = async (): Promise<FollowerStatus> => ({
+    ...sampleFollower(),
+    healthy: nowMs >= healthyAtMs,
+    uptimeMs,
+  });
+  const { healthy } = await readOnceStarted(read, clock);
 
-  expect([nowMs, status.healthy]).toEqual([waitMs, healthy]);
+  expect([nowMs, healthy]).toEqual([waitMs, healthyAtMs !== NEVER]);
   expect(notes).toHaveBeenCalledTimes(waitMs === 0 ? 0 : 1);
 });

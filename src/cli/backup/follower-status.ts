@@ -1,7 +1,7 @@
 import pRetry from 'p-retry';
 import { archiveSummary } from '../../assessment/archive-status.ts';
 import { copySummary } from '../../assessment/copy-status.ts';
-import { formatAge, formatDuration } from '../../base/duration.ts';
+import { formatAge } from '../../base/duration.ts';
 import { hasCode } from '../../base/errors.ts';
 import { command, type Message, readMessage, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -35,7 +35,10 @@ export async function showFollowerStatus(client: SchedulerClient, flags: QueryFl
     noteCircumstances({ location: { archive: status.archive.place } });
 
   printResult(flags, status.archive, (paint) => renderFollower(printableAll(status), paint));
-  process.exitCode = status.healthy && !hasFault(status) ? 0 : 1;
+
+  // Monitors read the exit code, and an archive without a key gets every write, as a scheduler's does.
+  const faults = status.warnings.filter(({ code }) => code !== 'open-by-default');
+  process.exitCode = status.healthy && faults.length === 0 ? 0 : 1;
 }
 
 async function readOnceListening(client: SchedulerClient): Promise<FollowerStatus> {
@@ -48,33 +51,26 @@ async function readOnceListening(client: SchedulerClient): Promise<FollowerStatu
   });
 }
 
-/** Waits for a follower that is still starting, so that the exit code tells how its start has ended. */
+/**
+ * A start passes through states that look like faults, such as having no member or no full backup. So a follower that is
+ * not healthy gets the rest of its first minute, and an older one is judged at once.
+ */
 export async function readOnceStarted(
   read: () => Promise<FollowerStatus>,
   clock: Clock,
 ): Promise<FollowerStatus> {
-  const { signal } = new AbortController();
-  const endMs = clock.monotonicMs() + START_MS_MAX;
-
   let status = await read();
-  if (isStarting(status))
-    printNote(`the follower is starting; waiting up to ${formatDuration(START_MS_MAX)} for it`);
+  const leftMs = START_MS_MAX - (status.uptimeMs ?? START_MS_MAX);
+  if (status.healthy || leftMs <= 0) return status;
 
-  while (isStarting(status) && clock.monotonicMs() < endMs) {
-    await clock.sleep(POLL_MS, signal);
+  printNote(`the follower has just started; waiting up to ${formatAge(leftMs)} until it is healthy`);
+
+  const endMs = clock.monotonicMs() + leftMs;
+  while (!status.healthy && clock.monotonicMs() < endMs) {
+    await clock.sleep(POLL_MS);
     status = await read();
   }
   return status;
-}
-
-/** Until the archive is open, an endpoint counts as away before it has been asked. Later, every obstacle has a warning. */
-function isStarting(status: FollowerStatus): boolean {
-  return !status.healthy && (status.archive.state === 'starting' || !hasFault(status));
-}
-
-/** Monitors read the exit code, and an archive without a key gets every write, as a scheduler's does. */
-function hasFault({ warnings }: FollowerStatus): boolean {
-  return warnings.some(({ code }) => code !== 'open-by-default');
 }
 
 function renderFollower(status: FollowerStatus, paint: Paint): string {

@@ -13,5 +13,7 @@ export const followerStatusSchema = followerViewSchema.extend({
   warnings: problemsSchema,
   /** The other problems, and the missing proofs. */
   conditions: problemsSchema,
+  /** How long it has been serving its API. A follower of 0.9 does not say. */
+  uptimeMs: z.number().optional(),
 });
 export type FollowerStatus = z.infer<typeof followerStatusSchema>;

@@ -43,8 +43,11 @@ export async function startFollowerServer(
 ): Promise<Pick<ApiServer, 'close' | 'port'> & { readonly status: () => FollowerStatus }> {
   const security = await openFollowerSecurity(options, { clock, log });
   const audit = createAudit({ clock, log, append: (entry) => store.append('audit', entry) });
-  const status = (): FollowerStatus =>
-    assessFollower(follower.view(), [...findings(), ...security.warnings()]);
+  const startMs = clock.monotonicMs();
+  const status = (): FollowerStatus => ({
+    ...assessFollower(follower.view(), [...findings(), ...security.warnings()]),
+    uptimeMs: Math.round(clock.monotonicMs() - startMs),
+  });
   const app = createFollowerApi({
     view: status,
     saveBookmark: () => follower.saveBookmark(),
