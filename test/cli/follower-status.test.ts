@@ -2,36 +2,42 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Clock } from '../../src/base/ports.ts';
 import { readOnceStarted } from '../../src/cli/backup/follower-status.ts';
 import type { FollowerStatus } from '../../src/protocol/api/follower-status.ts';
-import { sampleFollower } from '../follower/sample-follower.ts';
+import { AWAY, sampleFollower } from '../follower/sample-follower.ts';
+import { sampleArchive } from '../framework/sample-view.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
+const WITHOUT_ETCD = sampleFollower({ role: 'starting', endpoints: [AWAY] });
+const UNLISTED = sampleFollower({ archive: sampleArchive({ lastSurvey: null }) });
 
-test.for<[string, number | undefined, number, number]>([
-  ['is healthy at once', 0, 0, 0],
-  ['watches for another writer', 1_000, 45_000, 45_000],
-  ['never becomes healthy', 20_000, NEVER, 40_000],
-  ['has run for a minute', 60_000, NEVER, 0],
-  ['does not tell its age', undefined, NEVER, 0],
-])('how long `backup status` waits for a follower that %s', async ([, uptimeMs, healthyAtMs, waitMs]) => {
-  const notes = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
-  onTestFinished(() => notes.mockRestore());
+test.for<[string, number | undefined, FollowerStatus, number, number]>([
+  ['is ready at once', 0, WITHOUT_ETCD, 0, 0],
+  ['has yet to reach etcd', 1_000, WITHOUT_ETCD, 45_000, 45_000],
+  ['has yet to list its archive', 1_000, UNLISTED, 5_000, 5_000],
+  ['is never ready', 20_000, WITHOUT_ETCD, NEVER, 40_000],
+  ['has run for a minute', 60_000, WITHOUT_ETCD, NEVER, 0],
+  ['does not tell its age', undefined, WITHOUT_ETCD, NEVER, 0],
+])(
+  'how long `backup status` waits for a follower that %s',
+  async ([, uptimeMs, before, readyAtMs, waitMs]) => {
+    const notes = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+    onTestFinished(() => notes.mockRestore());
 
-  let nowMs = 0;
-  const clock: Clock = {
-    wallMs: () => nowMs,
-    monotonicMs: () => nowMs,
-    sleep: async (durationMs) => {
-      nowMs += durationMs;
-    },
-  };
-  // The age stands still, as that of a follower which starts again and again.
-  const read = async (): Promise<FollowerStatus> => ({
-    ...sampleFollower(),
-    healthy: nowMs >= healthyAtMs,
-    uptimeMs,
-  });
-  const { healthy } = await readOnceStarted(read, clock);
+    let nowMs = 0;
+    const clock: Clock = {
+      wallMs: () => nowMs,
+      monotonicMs: () => nowMs,
+      sleep: async (durationMs) => {
+        nowMs += durationMs;
+      },
+    };
+    // The age stands still, as that of a follower which starts again and again.
+    const read = async (): Promise<FollowerStatus> => ({
+      ...(nowMs < readyAtMs ? before : sampleFollower()),
+      uptimeMs,
+    });
+    const { healthy } = await readOnceStarted(read, clock);
 
-  expect([nowMs, healthy]).toEqual([waitMs, healthyAtMs !== NEVER]);
-  expect(notes).toHaveBeenCalledTimes(waitMs === 0 ? 0 : 1);
-});
+    expect([nowMs, healthy]).toEqual([waitMs, readyAtMs !== NEVER]);
+    expect(notes).toHaveBeenCalledTimes(waitMs === 0 ? 0 : 1);
+  },
+);

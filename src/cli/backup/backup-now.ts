@@ -36,7 +36,7 @@ export function registerSchedulerCommands(command: Command): void {
     .description('Show the archive’s state, lag and warnings')
     .addHelpText(
       'after',
-      '\nExit code: 1 if there are warnings other than open-by-default, no archive is\nconfigured, or a follower is not healthy, otherwise 0. In a follower’s first\nminute, it waits until that is healthy.',
+      '\nExit code: 1 if there are warnings other than open-by-default, no archive is\nconfigured, or a follower is not healthy, otherwise 0. In a follower’s first\nminute, it waits until that is ready.',
     )
     .action(showStatus);
 }

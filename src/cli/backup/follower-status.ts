@@ -53,7 +53,7 @@ async function readOnceListening(client: SchedulerClient): Promise<FollowerStatu
 
 /**
  * A start passes through states that look like faults, such as having no member or no full backup. So a follower that is
- * not healthy gets the rest of its first minute, and an older one is judged at once.
+ * not ready gets the rest of its first minute, and an older one is judged at once.
  */
 export async function readOnceStarted(
   read: () => Promise<FollowerStatus>,
@@ -61,16 +61,21 @@ export async function readOnceStarted(
 ): Promise<FollowerStatus> {
   let status = await read();
   const leftMs = START_MS_MAX - (status.uptimeMs ?? START_MS_MAX);
-  if (status.healthy || leftMs <= 0) return status;
+  if (isReady(status) || leftMs <= 0) return status;
 
-  printNote(`the follower has just started; waiting up to ${formatAge(leftMs)} until it is healthy`);
+  printNote(`the follower has just started; waiting up to ${formatAge(leftMs)} until it is ready`);
 
   const endMs = clock.monotonicMs() + leftMs;
-  while (!status.healthy && clock.monotonicMs() < endMs) {
+  while (!isReady(status) && clock.monotonicMs() < endMs) {
     await clock.sleep(POLL_MS);
     status = await read();
   }
   return status;
+}
+
+/** A writer is healthy some seconds before it has seen that the archive reaches the present. */
+function isReady({ healthy, conditions }: FollowerStatus): boolean {
+  return healthy && !conditions.some(({ code }) => code === 'archive-unproven');
 }
 
 function renderFollower(status: FollowerStatus, paint: Paint): string {
