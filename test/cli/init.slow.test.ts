@@ -1,6 +1,14 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, type TestContext, test } from 'vitest';
@@ -188,6 +196,26 @@ test.for([
 
   expect(await runCli([...initOf(staging), `--${option}=${secret}`], variables)).toMatchObject({ code: 0 });
   expect(readFileSync(join(staging.directory, file), 'utf8')).toContain(readFileSync(secret, 'utf8'));
+});
+
+test('init takes a token from a variable in the way that its refusal says', async () => {
+  const { directory, archive } = newPaths();
+  const init = [
+    'init',
+    '--no-check',
+    '--master=127.0.0.1:1',
+    `--config=${directory}`,
+    `--archive=${archive}`,
+  ];
+  const token = 'c3'.repeat(32);
+
+  const { code, stderr } = await runCli(init, { ETCD_MESOS_API_TOKEN: token });
+  expect([code, stderr]).toEqual([2, expect.stringMatching(/ETCD_MESOS_API_TOKEN.*--api-token-file/s)]);
+  expect(stderr).not.toContain(token);
+
+  const file = join(dirname(directory), 'token');
+  writeFileSync(file, token);
+  expect(await runCli([...init, `--api-token-file=${file}`])).toMatchObject({ code: 0 });
 });
 
 test('check names an option that is ignored', async () => {

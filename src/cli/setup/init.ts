@@ -35,10 +35,9 @@ import { paintFor } from '../common/colours.ts';
 import { configOption } from '../common/directory-defaults.ts';
 import { integerParser, parsePath, parserOf } from '../common/option-values.ts';
 import { printLine } from '../common/output.ts';
-import { admitOverrides } from '../common/overrides.ts';
 import { showOptions } from '../help/table-options.ts';
 import { groupKind } from '../proxy/proxy-flags.ts';
-import { secretsFromVariables } from './stray-secrets.ts';
+import { refuseStraySecrets } from './stray-secrets.ts';
 
 interface Flags extends Facts, ProxyAccess, Partial<Omit<AdoptionRequest, 'runWith'>> {
   readonly config?: string;
@@ -112,6 +111,7 @@ async function init(command: Command): Promise<void> {
   const typed = givenOptions(inputs);
   const read = readOptionTable(SCHEDULER_TABLE, inputs);
   throwIfAny(read.findings.doubts);
+  refuseStraySecrets(command, read);
 
   const isNew = command.opts<Flags>().adopt === undefined;
   const given = process.stdin.isTTY && isNew ? await askForRest(command, typed) : typed;
@@ -119,7 +119,6 @@ async function init(command: Command): Promise<void> {
   if (!flags.config) command.error('error: init needs --config with the name of a new directory');
   const directory = path.resolve(flags.config);
   await assertUnused(directory);
-  admitOverrides(command, secretsFromVariables(read), directory);
 
   const { adopt } = flags;
   const adoption = adopt === undefined ? undefined : await prepareAdoption({ ...flags, adopt }, given);
