@@ -181,7 +181,7 @@ test('services keep working with the edits of their operator', async (context) =
   await expectBothRestart();
 });
 
-test('check finds a variable of the installed unit that the scheduler would refuse', async (context) => {
+test('check finds a variable of the installed unit that the scheduler would ignore or refuse', async (context) => {
   const { init, run, attempt, start } = await openSite(context, onSystemd);
   const check = 'etcd-mesos check --config etcd';
   await init();
@@ -189,6 +189,10 @@ test('check finds a variable of the installed unit that the scheduler would refu
 
   await run(dropIn(SCHEDULER, 'Environment=ETCD_MESOS_LOG_LEVEL=debug'));
   expect(succeeded(await attempt(check))).not.toContain(`variables of ${SCHEDULER}`);
+
+  await run(dropIn(SCHEDULER, 'Environment=ETCD_MESOS_ARCHIVE_FORMAT=3'));
+  for (const printed of [await attempt(check), await start('--dry-run')])
+    expect(succeeded(printed)).toMatch(/ETCD_MESOS_ARCHIVE_FORMAT\s+has\s+no\s+effect/);
 
   await run(dropIn(SCHEDULER, 'Environment=NODE_COUNT=1 SNAPSHOT_COUNT=10000'));
   expect(failed(await attempt(check))).toMatch(/would not start.*ETCD_MESOS_SNAPSHOT_COUNT/s);

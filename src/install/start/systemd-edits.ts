@@ -111,7 +111,14 @@ export function judgeEnvironment(
         `The directory’s ${option} has no effect, because ${service} gets ${name} from systemd. ` +
         `See systemctl cat ${service}, and systemctl show-environment`,
     );
-  return { problems, notes };
+  const ignored = role === 'scheduler' ? describeIgnored(service, variables) : [];
+  return { problems, notes: [...notes, ...ignored] };
+}
+
+/** The scheduler would only log these. */
+function describeIgnored(service: string, environment: Settings): readonly string[] {
+  const { warnings } = readOptionTable(SCHEDULER_TABLE, { argv: [], environment, file: null }).findings;
+  return warnings.map((warning) => `In the environment of ${service}, ${String(warning)}`);
 }
 
 /** A scheduler also reads the names of older packages. Throws an {@link OptionsError} if it would refuse a variable. */
