@@ -15,6 +15,8 @@ import { parseLenientJson } from '../../text/json-text.ts';
 import { readTextFile } from '../machine/text-file.ts';
 import { StartError } from '../start-error.ts';
 
+const AS_OWNER = 'Run the command as root, or as the owner of that directory.';
+
 /** Reads the file or the cluster's directory that `--config` names. Returns `null` if the option is not set. */
 export async function readConfigFile(
   inputs: Omit<OptionInputs, 'file'>,
@@ -34,10 +36,9 @@ export async function assertMayEnter(directory: string): Promise<void> {
   try {
     await stat(`${directory}/.`);
   } catch (cause) {
-    const hint = 'Run the command as root, or as the owner of that directory.';
     throw new StartError('config-unreadable', `${directory} cannot be read: ${describeError(cause)}`, {
       cause,
-      hint,
+      hint: AS_OWNER,
     });
   }
 }
@@ -50,14 +51,17 @@ export async function readJson(name: string, signal?: AbortSignal): Promise<unkn
     return parseLenientJson(await readTextFile(name, signal));
   } catch (cause) {
     signal?.throwIfAborted();
-    const example =
-      path.basename(name) === FOLLOWER_FILE ? 'docs/any-etcd.md' : 'docs/reference/options.jsonc';
-    const hint = hasCode(cause, 'ENOENT')
-      ? 'Check the path of the directory or the file.'
-      : `The file must contain a JSON object with option names as keys, as in ${example}.`;
     throw new StartError('config-unreadable', `${name} cannot be read: ${describeError(cause)}`, {
       cause,
-      hint: hintOf(cause, hint),
+      hint: hintOf(cause, adviseOn(name, cause)),
     });
   }
+}
+
+function adviseOn(name: string, failure: unknown): string {
+  if (hasCode(failure, 'ENOENT')) return 'Check the path of the directory or the file.';
+  if (hasCode(failure, 'EACCES')) return AS_OWNER;
+
+  const example = path.basename(name) === FOLLOWER_FILE ? 'docs/any-etcd.md' : 'docs/reference/options.jsonc';
+  return `The file must contain a JSON object with option names as keys, as in ${example}.`;
 }
