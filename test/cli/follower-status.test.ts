@@ -6,7 +6,11 @@ import { AWAY, sampleFollower } from '../follower/sample-follower.ts';
 import { sampleArchive } from '../framework/sample-view.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
-const WITHOUT_ETCD = sampleFollower({ role: 'starting', endpoints: [AWAY] });
+const WITHOUT_ETCD = sampleFollower({
+  role: 'starting',
+  endpoints: [AWAY],
+  archive: sampleArchive({ state: 'no-member', problem: 'refused' }),
+});
 const UNLISTED = sampleFollower({ archive: sampleArchive({ lastSurvey: null }) });
 
 test.for<[string, number | undefined, FollowerStatus, number, number]>([
@@ -38,6 +42,9 @@ test.for<[string, number | undefined, FollowerStatus, number, number]>([
     const { healthy } = await readOnceStarted(read, clock);
 
     expect([nowMs, healthy]).toEqual([waitMs, readyAtMs !== NEVER]);
-    expect(notes).toHaveBeenCalledTimes(waitMs === 0 ? 0 : 1);
+
+    const reasons = before === WITHOUT_ETCD ? ['Note: the follower waits: refused\n'] : [];
+    const expected = waitMs === 0 ? [] : [expect.stringContaining('has just started'), ...reasons];
+    expect(notes.mock.calls.flat()).toEqual(expected);
   },
 );

@@ -66,7 +66,14 @@ export async function readOnceStarted(
   printNote(`the follower has just started; waiting up to ${formatAge(leftMs)} until it is ready`);
 
   const endMs = clock.monotonicMs() + leftMs;
+  const told = new Set<string>();
   while (!isReady(status) && clock.monotonicMs() < endMs) {
+    const reason = status.role === 'starting' ? status.archive.problem : null;
+    if (reason !== null && !told.has(reason)) {
+      told.add(reason);
+      printNote(`the follower waits: ${reason}`);
+    }
+
     await clock.sleep(POLL_MS);
     status = await read();
   }
