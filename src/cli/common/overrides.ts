@@ -52,7 +52,7 @@ export function admitOverrides(running: Command, overrides: readonly string[], d
 
   const advice =
     dcosMode() === null
-      ? 'Unset each such variable. If you mean its value, type it as an option.'
+      ? 'Unset each such variable. If you mean its value, type it as an option, or a token as --token-file FILE.'
       : 'Select the directory’s service with --name, and unset each such variable.';
   running.error(
     [

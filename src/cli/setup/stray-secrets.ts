@@ -18,8 +18,8 @@ export function refuseStraySecrets(command: Command, { entries }: ReadOptions<Op
     [
       'error: these may be another cluster’s keys or credentials, so nothing was written:',
       ...stray,
-      'Unset each such variable. To give the new cluster that value, then type its option.',
-      'A secret itself goes into a file, as for --api-token-file.',
+      'Unset each such variable. If the new cluster is to use the same one, name it in an option.',
+      'A secret must be in a file for that, as in --api-token-file FILE.',
     ].join('\n'),
   );
 }
