@@ -104,7 +104,11 @@ test.concurrent('verify does not say that all can be restored if the log has a g
 test.concurrent('while etcd is idle, a full backup does not turn an empty mount point into the archive', async (context) => {
   const trial = await startTrial(context);
   const follower = await trial.follow();
-  await follower.awaitView('the first test', ({ archive }) => archive.lastVerification !== null);
+  // The first survey stores a catalogue, and a write that has begun cannot notice the exchange.
+  await follower.awaitView(
+    'the first test and survey',
+    ({ archive }) => archive.lastVerification !== null && archive.lastSurvey?.reachesPresent === true,
+  );
 
   renameSync(trial.archive, trial.path('unmounted'));
   mkdirSync(`${trial.archive}/.drafts`, { recursive: true });
