@@ -1,7 +1,6 @@
-import { assess } from '../../src/assessment/assess.ts';
-import { assert } from '../../src/base/assert.ts';
 import { createDamageChecks, type DamageChecks } from './damage-checks.ts';
-import { isBlamedBy, isDamaged, loseLastWrite, rot } from './model-corruption.ts';
+import { createDamageOperator, reportOf } from './damage-operator.ts';
+import { isBlamedBy, loseLastWrite, rot } from './model-corruption.ts';
 import type { EtcdProcess } from './model-etcd.ts';
 import type { Chance } from './prng.ts';
 import { destroy, type Stage, switchOff, switchOn } from './recovery/disaster.ts';
@@ -62,7 +61,7 @@ export function damageScriptOf(
     // etcd does not notice every difference, and the next routine comparison is an hour away.
     if (!isReported(world) && world.record()?.space === null && !isHealthy(world)) await raiseAlarm(scene);
     await scene.wait(UNATTENDED_MS, isHealed);
-    const attend = operatorOf(scene);
+    const attend = createDamageOperator(world, scene.intact, scene.checks.operatorDecided);
     const operator = createOperator(stage);
     const isOver = (): boolean => {
       scene.checks.check();
@@ -148,50 +147,4 @@ async function loseIntact(scene: Scene): Promise<void> {
 }
 
 /** Returns what `status` says about the members' data. */
-function reportOf(world: World): string {
-  const view = world.view();
-  const { problems = [], health } = view === null ? {} : assess(view);
-  const told = problems.filter(({ code }) => code === 'corrupt' || code === 'members-differ');
-  assert(told.length === 0 || health?.state !== 'healthy', 'E8 violated: members that differ are healthy');
-  return told.map(({ message, next }) => `${message} ${next.advice}`).join('\n');
-}
-
 const isReported = (world: World): boolean => reportOf(world) !== '';
-
-const REACTION_MS = 4_000;
-
-/** An operator who has compared the keys, and so knows who is right, but runs only commands that `status` names. */
-function operatorOf({ world, checks, intact }: Scene): () => void {
-  const by = 'operator';
-  const serves = (seat: { readonly host: string }): boolean =>
-    [...world.etcd.running].some(({ host, serving }) => host === seat.host && serving);
-  let hasDecided = false;
-  let actedAtMs = world.clock.monotonicMs();
-  return () => {
-    if (world.clock.monotonicMs() - actedAtMs < REACTION_MS) return;
-    actedAtMs = world.clock.monotonicMs();
-    const report = reportOf(world);
-    hasDecided &&= report !== '';
-    const seats = world.record()?.seats ?? [];
-    // An outvoted volume may lie on the host of its successor.
-    const wrong = seats.filter(({ host, data }) =>
-      world.dataOn(host).some(({ store, memberId }) => memberId === data?.memberId && isDamaged(store)),
-    );
-    const trusted = seats.find(({ host }) => intact.includes(host) && !world.isGone(host));
-    if (report.includes('all voters have identical data'))
-      assert(wrong.length === 0, 'E8 violated: the alarm is called groundless, but a member is damaged');
-    if (report.includes('alarm disarm CORRUPT')) world.send({ kind: 'disarm', alarm: 'CORRUPT', by });
-    if (report.includes('leader move --to') && trusted !== undefined && !hasDecided) {
-      checks.operatorDecided();
-      world.send({ kind: 'move-leader', to: trusted.slot, by }, ({ message }) => {
-        hasDecided = message.includes('will be filled from');
-      });
-    }
-    const [next] = wrong
-      .filter(({ lost }) => lost === null)
-      .toSorted((a, b) => Number(serves(a)) - Number(serves(b)));
-    const first = world.blocked().find(({ message }) => /pod replace \S+ first/.test(message))?.slot;
-    const slot = first ?? (report.includes('pod replace') ? next?.slot : undefined);
-    if (slot !== undefined) world.send({ kind: 'pod', verb: 'replace', slot, by, force: false });
-  };
-}

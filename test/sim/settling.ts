@@ -1,4 +1,5 @@
 import { TLS_VERBS } from '../../src/reconcile/commands/tls-commands.ts';
+import { createCopyArbiter } from './damage-operator.ts';
 import { resumeAll } from './faults-of-pods.ts';
 import { followQuotaAdvice } from './faults-of-quotas.ts';
 import { forceDefragmentation } from './faults-of-space.ts';
@@ -77,6 +78,7 @@ function createAttendance(
 ): () => void {
   const { world } = run;
   const operator = createOperator(run);
+  const arbitrate = createCopyArbiter(world);
   let resumedAtMs = world.clock.monotonicMs();
   return () => {
     // Commands may have been lost, so the operator repeats them.
@@ -94,6 +96,7 @@ function createAttendance(
     operator.attendAdoption();
     forceDefragmentation(world);
     followQuotaAdvice(world);
+    arbitrate();
     acceptTlsInterruption(world);
     world.forceUpdate();
   };

@@ -52,6 +52,11 @@ test.each([
     story: 'stays closed without the option and without its record',
     situation: [/the scheduler restarts without --tls/, RECORD_LOST],
   },
+  {
+    seed: 628_262_634,
+    story: 'is damaged before its new member could be compared, and heals once an operator decides',
+    situation: [/the data of \S+ is damaged/, /new members will be filled from/, /cluster is healthy/],
+  },
 ])('a simulated cluster $story', async ({ seed, situation }) => {
   await expectSituation({ seed, scenario: 'tls' }, situation);
 });
