@@ -67,13 +67,13 @@ export class PlaceWatch {
     reachesPresent: null,
     epoch: 0,
   };
-  #lastSurvey = { version: '', endedAtMs: Number.NEGATIVE_INFINITY, tookMs: 0 };
+  #lastSurvey = { version: '', endedAtMs: Number.NEGATIVE_INFINITY, tookMs: 0, ticksAway: 0 };
   /** When the last check of either kind began. */
   #checkedAt = { monotonicMs: 0, wallMs: 0 };
   #hungAt: string | null = null;
   #isReading = false;
-  /** The archive has been out of use since the last survey began, so its failure says nothing about the present. */
-  #wasAway = false;
+  /** How often the archive has been found out of use. */
+  #ticksAway = 0;
   #waiting = Promise.resolve();
   #isInUse = false;
   /** As the writer has opened it. */
@@ -90,7 +90,7 @@ export class PlaceWatch {
     const { passes, clock } = this.#kept.shared;
     const [view, nowMs] = [this.#kept.progress(), clock.monotonicMs()];
     this.#isInUse = isInUse(view);
-    this.#wasAway ||= !this.#isInUse;
+    if (!this.#isInUse) this.#ticksAway += 1;
     if (!this.#isInUse || passes.calm.aborted || view.lastFull === null || !this.#mayRead(view)) return;
 
     const shareMs = this.#isBilled && this.#isSound ? (nowMs - this.#bornAtMs) * BILLED_PAUSE_SHARE : 0;
@@ -142,6 +142,11 @@ export class PlaceWatch {
     };
   }
 
+  /** The archive has been out of use since the last finished survey began, so its failure says nothing about the present. */
+  get #wasAway(): boolean {
+    return this.#ticksAway !== this.#lastSurvey.ticksAway;
+  }
+
   get #warningLosses(): PlaceCheck['losses'] {
     const nowMs = this.#kept.shared.clock.wallMs();
     return this.#check.losses.filter((loss) => warns(loss, nowMs));
@@ -188,8 +193,9 @@ export class PlaceWatch {
     const began = { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() };
     const within = passes.calm.aborted ? ended : AbortSignal.any([ended, passes.calm]);
     const reported = this.#reported(before);
+    const ticksAway = this.#ticksAway;
     const endSurvey = (tookMs: number): void => {
-      this.#lastSurvey = { version: versionOf(before), endedAtMs: clock.monotonicMs(), tookMs };
+      this.#lastSurvey = { version: versionOf(before), endedAtMs: clock.monotonicMs(), tookMs, ticksAway };
     };
 
     const look = async (signal: AbortSignal): Promise<void> => {
@@ -210,7 +216,7 @@ export class PlaceWatch {
       endSurvey(clock.monotonicMs() - began.monotonicMs);
     };
 
-    [this.#isReading, this.#wasAway, this.#hungAt] = [true, false, null];
+    [this.#isReading, this.#hungAt] = [true, null];
     try {
       await withDeadline(clock, SURVEY_MS, within, look);
       this.#checkedAt = began;

@@ -136,7 +136,8 @@ describe.skipIf(program === null || lacks('setpriv'))('an archive in S3', () => 
       'the spool is written to the archive',
       ({ state, spooledBytes }) => state === 'following' && spooledBytes === 0,
     );
-    expect((await trial.cli('backup', 'status')).code).toBe(0);
+    const after = await trial.cli('backup', 'status');
+    expect(after.code, after.stdout).toBe(0);
     await expectCompleteArchive();
   });
 });

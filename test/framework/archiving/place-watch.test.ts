@@ -66,7 +66,9 @@ test('a survey that an outage has failed is no problem after the outage, and is 
   }
   expect([world.surveys, world.problem()]).toEqual([1, null]);
   world.tick();
-  await world.clock.advance(2_500);
+  await world.clock.advance(500);
+  expect([world.surveys, world.problem()]).toEqual([2, null]);
+  await world.clock.advance(2_000);
   expect([world.surveys, world.problem()]).toEqual([2, 'no answer']);
 });
 
