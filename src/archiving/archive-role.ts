@@ -64,8 +64,7 @@ export class ArchiveRole implements Role {
     if (keeper.halted?.state === 'waiting') keeper.halt(STARTING);
     const store = await this.#openStore(signal);
     const opened = await keeper.shared.openArchive(store, facts.last === null, signal);
-    const { archive } = opened;
-    await keeper.watch.beforeWriting(archive, signal);
+    const archive = await keeper.admit(opened.archive, signal);
 
     const ended = new AbortController();
     const running = AbortSignal.any([signal, ended.signal]);
@@ -81,7 +80,7 @@ export class ArchiveRole implements Role {
     const held = new AbortController();
     const onLocked = (): Promise<void> => this.spool.handOver(archive, held.signal, running);
     const own = { writer, spool: access.openSpool, onLocked, onMissing };
-    const archiver = keeper.startArchiver(opened, own, running);
+    const archiver = keeper.startArchiver({ ...opened, archive }, own, running);
     facts.opened = { id: archive.id, format: archive.format };
     [keeper.halted, this.#refusal] = [null, null];
     const text = `${keeper.shared.name} generation ${opened.generation} is archiving to ${access.location}`;

@@ -112,11 +112,9 @@ export class CopyFollower {
   }
 
   async #open(from: Archive, signal: AbortSignal): Promise<Archive> {
-    const { place, watch } = this.#keeper;
-    const to = await openCopy(from, await targetIn(place, signal), signal);
+    const to = await openCopy(from, await targetIn(this.#keeper.place, signal), signal);
 
-    await watch.beforeWriting(to, signal);
-    return to;
+    return await this.#keeper.admit(to, signal);
   }
 
   async #copyAll(copier: Copier, to: Archive, signal: AbortSignal): Promise<void> {

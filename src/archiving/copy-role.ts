@@ -140,11 +140,11 @@ export class CopyRole implements Role {
     const cluster = { members: keeper.shared.passes.members, connect: keeper.shared.access.connect, clock };
     await orAborted(signal, assertFeedContinues({ ...opened, ...cluster }, signal));
 
-    await keeper.watch.beforeWriting(opened.archive, signal);
+    const archive = await keeper.admit(opened.archive, signal);
 
     // The spool belongs to the archive, which catches up from it.
     const archiver = keeper.startArchiver(
-      opened,
+      { ...opened, archive },
       { writer: WRITER_PREFIX + ids.uuid(), spool: null },
       signal,
     );

@@ -17,6 +17,7 @@ import { LifeKeeper } from './life-keeper.ts';
 import { PlaceWatch } from './place-watch.ts';
 import type { Place } from './places.ts';
 import type { KeptPlace, Progress, Shared } from './shared.ts';
+import { fencedForWriter } from './takeover.ts';
 
 /*
  * A keeper writes to its place in turns. A turn opens the place, and writes until it fails or `reopen` ends it.
@@ -142,6 +143,15 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
       ...(retention && { retention }),
       lastSurvey: this.watch.published(),
     };
+  }
+
+  /** Returns the archive through which a writer may change the place (rule H8), once its losses are noted (rule F9). */
+  async admit(opened: Archive, signal: AbortSignal): Promise<Archive> {
+    // The copy's writer outlasts an epoch.
+    const archive = fencedForWriter(opened, () => this.shared.passes.newest?.epoch ?? 0);
+
+    await this.watch.beforeWriting(archive, signal);
+    return archive;
   }
 
   /** @param own what depends on the role */

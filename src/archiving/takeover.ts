@@ -19,21 +19,8 @@ export interface OwnEpochs extends Archive {
 /** Hides the epochs after the record's from every reader, and lets nobody change a place that has one. */
 export function ownEpochsOf(archive: Archive, last: number): OwnEpochs {
   const { store: whole } = archive;
-  const { removeAll, growing } = whole;
-  const hasNextEpoch = async (signal: AbortSignal): Promise<boolean> =>
-    (await whole.head(epochKey(last + 1), signal)) !== null;
-  const ifOurs = async <T>(signal: AbortSignal, change: () => Promise<T>): Promise<T> => {
-    if (!(await hasNextEpoch(signal))) return await change();
-    throw new ArchiveError('other-owner', `another cluster has started epoch ${last + 1} in ${whole.place}`);
-  };
   const store: ArchiveStore = {
-    ...whole,
-    put: (key, content, options) => ifOurs(options.signal, () => whole.put(key, content, options)),
-    remove: (key, signal) => ifOurs(signal, () => whole.remove(key, signal)),
-    removeAll: removeAll && ((keys, signal) => ifOurs(signal, () => removeAll(keys, signal))),
-    growing: growing && {
-      create: (key, first, signal) => ifOurs(signal, () => growing.create(key, first, signal)),
-    },
+    ...fenced(whole, () => last),
     async *list(prefix, options) {
       for await (const object of whole.list(prefix, options)) {
         if ((epochWithin(object.key) ?? 0) > last) return;
@@ -41,7 +28,43 @@ export function ownEpochsOf(archive: Archive, last: number): OwnEpochs {
       }
     },
   };
-  return { ...archive, store, hasNextEpoch };
+  return { ...archive, store, hasNextEpoch: (signal) => hasEpoch(whole, last + 1, signal) };
+}
+
+/**
+ * Lets a writer only add to the epochs of a place that has been taken over. That harms nobody, and a check before each
+ * segment would double the requests. All epochs share the catalogue, and the other cluster may need what is deleted.
+ */
+export function fencedForWriter(archive: Archive, lastEpoch: () => number): Archive {
+  const { store: whole } = archive;
+  const guarded = fenced(whole, lastEpoch);
+  const put: ArchiveStore['put'] = (key, content, options) =>
+    (epochWithin(key) === null ? guarded : whole).put(key, content, options);
+
+  return { ...archive, store: { ...guarded, put, growing: whole.growing } };
+}
+
+function fenced(whole: ArchiveStore, lastEpoch: () => number): ArchiveStore {
+  const { removeAll, growing } = whole;
+  const ifOurs = async <T>(signal: AbortSignal, change: () => Promise<T>): Promise<T> => {
+    const next = lastEpoch() + 1;
+    if (!(await hasEpoch(whole, next, signal))) return await change();
+    throw new ArchiveError('other-owner', `another cluster has started epoch ${next} in ${whole.place}`);
+  };
+
+  return {
+    ...whole,
+    put: (key, content, options) => ifOurs(options.signal, () => whole.put(key, content, options)),
+    remove: (key, signal) => ifOurs(signal, () => whole.remove(key, signal)),
+    removeAll: removeAll && ((keys, signal) => ifOurs(signal, () => removeAll(keys, signal))),
+    growing: growing && {
+      create: (key, first, signal) => ifOurs(signal, () => growing.create(key, first, signal)),
+    },
+  };
+}
+
+async function hasEpoch(store: ArchiveStore, number: number, signal: AbortSignal): Promise<boolean> {
+  return (await store.head(epochKey(number), signal)) !== null;
 }
 
 export interface Takeover {

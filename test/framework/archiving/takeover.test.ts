@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { ArchiveAccess } from '../../../src/archiving/archive-access.ts';
 import { lookAt, placesIn } from '../../../src/archiving/places.ts';
-import { ownEpochsOf } from '../../../src/archiving/takeover.ts';
-import { epochKey } from '../../../src/backup/format/object-keys.ts';
+import { fencedForWriter, ownEpochsOf } from '../../../src/archiving/takeover.ts';
+import { catalogueKey, epochKey, segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { beginEpoch, createArchive } from '../../../src/backup/log/archive.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
 import { FAKE_CLUSTER } from '../../backup/fake-member.ts';
@@ -35,6 +35,24 @@ test('no kind of write changes a place that has been taken over', async () => {
   ]);
   expect(results).toMatchObject(results.map(() => ({ reason: { code: 'other-owner' } })));
   expect(store.objects).toEqual(before);
+});
+
+test('a writer may add to its log in a place that has been taken over, and nothing else', async () => {
+  const { store, archive } = await takenOver();
+  const before = [...store.objects.keys()];
+  const options = { ifAbsent: true, signal: never };
+  let epoch = 1;
+  const ours = fencedForWriter(archive, () => epoch).store;
+
+  await ours.put(segmentKey(1, 1), Buffer.from('a'), options);
+  await expect(ours.put(catalogueKey(1), Buffer.from('a'), options)).rejects.toThrow('has started epoch 2');
+  await expect(ours.remove(segmentKey(1, 1), never)).rejects.toThrow('has started epoch 2');
+  expect(new Set(store.objects.keys())).toEqual(new Set([...before, segmentKey(1, 1)]));
+
+  // Had a recovery of its own cluster begun that epoch, it would go on.
+  epoch = 2;
+  await ours.put(catalogueKey(1), Buffer.from('a'), options);
+  expect(store.objects.has(catalogueKey(1))).toBe(true);
 });
 
 test('a look opens a place once, and does not count a rival’s unreadable epoch as ours', async () => {

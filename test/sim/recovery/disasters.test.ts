@@ -91,6 +91,13 @@ test('a site that was only cut off gets its backups going again', async () => {
   ]);
 });
 
+test('a site that returns leaves the other site’s catalogue alone, although it can still open the copy', async () => {
+  await expectSituation({ scenario: 'second-site', seed: 647_255_873 }, [
+    /a second site has restored from both places/,
+    /the second backup location has been taken over/,
+  ]);
+});
+
 test('while the archive is away, a replaced scheduler wakes up, and two recoveries read the copy', async () => {
   const { story } = await expectSituation({ scenario: 'archive-away-twice', seed: 1 }, [
     /is paused/,
