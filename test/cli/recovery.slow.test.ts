@@ -267,13 +267,8 @@ test('status does not show the member of a lost host as running', () => {
   expect(renderStatus({ ...view, members }, plain)).toMatch(/gone_by_operator +no response/);
 });
 
-const OBSTACLE = 'the proxy cannot reach all new members';
-
-/**
- * Runs a command against a scheduler whose rehearsal finds these hazards.
- * @param obstructedRequests how many requests find its proxy with an obstacle
- */
-async function moveIn(args: string, hazards: Hazard[], largestKey?: string, obstructedRequests = 0) {
+/** Runs a command against a scheduler whose rehearsal finds these hazards. */
+async function moveIn(args: string, hazards: Hazard[], largestKey?: string) {
   const found = {
     setup: '',
     authRevision: null,
@@ -293,10 +288,8 @@ async function moveIn(args: string, hazards: Hazard[], largestKey?: string, obst
   const server = await startApiServer(
     () => {
       passes += 1;
-      const proxies =
-        passes > obstructedRequests ? [] : [{ id: 'p', address: 'a', connections: 0, obstacle: OBSTACLE }];
       return apiOf(
-        { ...view, move: { ...move, proxies }, counters: { ...view.counters, passes } },
+        { ...view, counters: { ...view.counters, passes } },
         { submit, largestKey: () => largestKey },
       );
     },
@@ -313,17 +306,6 @@ test('move-in cut-over --json prints the findings if a hazard refuses it', async
   expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('--accept v2-keys') });
   expect(JSON.parse(result.stdout)).toEqual(result.move);
 });
-
-test.for([
-  [8, false],
-  [Number.POSITIVE_INFINITY, true],
-] as const)(
-  'a proxy’s obstacle that lasts %d requests is shown after a rehearsal: %s',
-  async ([requests, isShown]) => {
-    const { code, stdout } = await moveIn('rehearse', [], undefined, requests);
-    expect([code, stdout.includes(OBSTACLE)]).toEqual([0, isShown]);
-  },
-);
 
 test.for(['rehearse', 'cut-over'])('move-in %s names the key of a large value', async (verb) => {
   const hazards = [{ name: 'large-values', message: 'a value is large' }];

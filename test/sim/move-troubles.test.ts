@@ -291,6 +291,32 @@ describe('a rehearsal', () => {
     expect(view().move?.rehearsal?.found?.setup).toMatch(/^[0-9a-f]{64}$/);
   });
 
+  test.for([
+    ['a moment', 5_000, null],
+    ['good', Number.POSITIVE_INFINITY, expect.stringContaining('cannot reach all new members')],
+  ] as const)(
+    'waits within bounds for a proxy that has read, but misses a member for %s',
+    async ([, missesMs, shown]) => {
+      const { world, view, record, until } = sceneOf();
+      await world.run(20_000);
+      world.send({ ...BY, verb: 'rehearse' });
+      await until('the trial', () => record().recovery?.step === 'start');
+
+      const reachesAtMs = world.clock.monotonicMs() + missesMs;
+      const read = { id: record().recovery?.id ?? '', user: null, keepsRights: true };
+      const proxy = { id: 'p', address: 'a', connections: 1, held: null };
+      await until('the rehearsal', () => {
+        const obstacle = world.clock.monotonicMs() < reachesAtMs ? 'no-new-member' : null;
+        world
+          .scheduler()
+          ?.noteMovingProxy({ ...proxy, obstacle, details: { waitingCalls: 0, streams: 0, read } });
+        return view().move?.rehearsal != null;
+      });
+
+      expect(view().move?.proxies).toMatchObject([{ obstacle: shown }]);
+    },
+  );
+
   test('that was cancelled leaves the status when another one has passed', async () => {
     const { world, record, until, status } = sceneOf();
     await world.run(20_000);

@@ -7,7 +7,6 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 import { durationKind } from '../../protocol/options/option-kinds.ts';
 import { HAZARD_NAMES } from '../../protocol/record/move.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
-import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { paintFor } from '../common/colours.ts';
 import { confirm } from '../common/confirm.ts';
 import { parserOf } from '../common/option-values.ts';
@@ -27,10 +26,6 @@ interface CutOverFlags extends RehearsalFlags {
   readonly maxPause?: number;
   readonly allowDirectWrites?: true;
 }
-
-/** A proxy checks the members and reports twice a second each. */
-const REPORT_MS_MAX = 5_000;
-const POLL_MS = 200;
 
 const YES = ['--yes', 'Do not ask for confirmation'] as const;
 const ACCEPT = [
@@ -114,21 +109,7 @@ async function rehearse(client: SchedulerClient, flags: RehearsalFlags): Promise
       );
     return view.recovery.running?.id === id ? null : { isDone: false, text: 'the rehearsal has failed' };
   });
-  return process.exitCode === 0 ? await viewAfterRehearsal(client) : null;
-}
-
-/** The new members stop at the end of a rehearsal, which a proxy reports as an obstacle until it has checked them again. */
-async function viewAfterRehearsal(client: SchedulerClient): Promise<PublishedView> {
-  const clock = createSystemClock();
-  const endMs = clock.monotonicMs() + REPORT_MS_MAX;
-
-  for (;;) {
-    const view = await client.view();
-    const hasObstacle = view.move?.proxies.some(({ obstacle }) => obstacle !== null) === true;
-    if (!hasObstacle || clock.monotonicMs() >= endMs) return view;
-
-    await clock.sleep(POLL_MS);
-  }
+  return process.exitCode === 0 ? await client.view() : null;
 }
 
 async function readLargestKey(client: SchedulerClient): Promise<string | null> {

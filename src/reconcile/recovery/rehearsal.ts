@@ -62,11 +62,18 @@ function awaitMembers(pass: Pass, recovery: Recovery, { sha256, sizeBytes }: Dat
 }
 
 function awaitProxies({ seen, record }: Pass, recovery: Recovery): StepOutcome | null {
-  const unread = unreadOf(seen.recovery.proxies, recovery.id);
-  if (unread[0] === undefined) return null;
+  const { proxies } = seen.recovery;
+  const unread = unreadOf(proxies, recovery.id);
+  // A proxy that has just got its certificate reads before it has checked the members again. A cut-over needs both.
+  const late = proxies.filter((proxy) => unread.includes(proxy) || proxy.obstacle === 'no-new-member');
+  if (late.length === 0) return null;
+
   recovery.waitedMs += seen.elapsedMs;
   if (recovery.waitedMs < PROXIES_MS_MAX)
-    return recovering(`${countOf(unread.length, 'proxy has', 'proxies have')} not read from the members yet`);
+    return recovering(`${countOf(late.length, 'proxy has', 'proxies have')} not reached the members yet`);
+  // The preview names an obstacle that lasts.
+  if (unread[0] === undefined) return null;
+
   const ports = record.seats.map((seat) => new URL(clientUrlOf(seat)).host).join(', ');
   return cancelled(
     `the proxy on ${unread[0].address} cannot read from all new members, or cannot look up its rights. Its log has the error. A firewall may close the client ports ${ports}`,
