@@ -43,6 +43,7 @@ export async function settle(
   if (world.isRecordRolledBack) await deleteRecord(run, isHealthyAgain, patienceMs);
   await world.runUntil('the cluster is healthy again', isHealthyAgain, HEALTHY_WITHIN_MS);
   await checkIdle(world, idleMs);
+  checkStartsKnown(world);
   await awaitCopiedFull(world);
   const problems = await world.archiveProblems();
   if (problems.length > 0) throw new Error(`the archive is invalid: ${problems.join('; ')}`);
@@ -190,6 +191,17 @@ async function checkIdle(world: World, idleMs: number): Promise<void> {
   // The limit scales with the cluster size, because each member's report of a write triggers a separate pass.
   if (passes > PASSES_PER_MINUTE_MAX * (1 + world.size)) {
     throw new Error(`the scheduler spins: ${Math.round(passes)} passes per minute while idle`);
+  }
+}
+
+/** Otherwise the member's data is not protected, and no rolling restart includes it. */
+function checkStartsKnown(world: World): void {
+  for (const { host, serving, data } of world.etcd.running) {
+    const seat = world
+      .record()
+      ?.seats.find((one) => one.host === host && one.data?.memberId === data.memberId);
+    if (serving && seat?.data?.started === false)
+      throw new Error(`S5 violated: etcd serves on ${host}, but the record says that it has never started`);
   }
 }
 

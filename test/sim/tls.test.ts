@@ -57,6 +57,11 @@ test.each([
     story: 'is damaged before its new member could be compared, and heals once an operator decides',
     situation: [/the data of \S+ is damaged/, /new members will be filled from/, /cluster is healthy/],
   },
+  {
+    seed: 824_148_318,
+    story: 'switches a member whose start a restored record has forgotten',
+    situation: [/start etcd \(join\).*together with its record/s, /the TLS restart of etcd-2 is done/],
+  },
 ])('a simulated cluster $story', async ({ seed, situation }) => {
   await expectSituation({ seed, scenario: 'tls' }, situation);
 });

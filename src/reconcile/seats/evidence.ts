@@ -151,8 +151,11 @@ function recordStatus(pass: Pass, seat: DraftSeat): void {
   if (status === null || data === null) return;
   const { identity } = status;
   const same = identity !== null && identity.epoch === data.epoch && identity.attempt === data.attempt;
-  if (same && data.memberId === null && identity.memberId !== null && pass.record.epoch.phase === 'formed') {
-    amendData(seat, { memberId: identity.memberId });
+  if (same && pass.record.epoch.phase === 'formed') {
+    if (data.memberId === null && identity.memberId !== null)
+      amendData(seat, { memberId: identity.memberId });
+    // A record from a backup may be older than the order to start.
+    if (identity.started) amendData(seat, { started: true });
   }
   if (hasAnswered(status)) forgiveLaunches(seat);
   raiseFloor(pass, seat, FLOOR_LAG_ENTRIES);
