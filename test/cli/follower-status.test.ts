@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Clock } from '../../src/base/ports.ts';
 import { readOnceStarted } from '../../src/cli/backup/follower-status.ts';
-import type { FollowerStatus } from '../../src/protocol/api/follower-status.ts';
+import type { FollowerStatus, ServedStatus } from '../../src/protocol/api/follower-status.ts';
 import { AWAY, sampleFollower } from '../follower/sample-follower.ts';
 import { sampleArchive } from '../framework/sample-view.ts';
 
@@ -13,13 +13,12 @@ const WITHOUT_ETCD = sampleFollower({
 });
 const UNLISTED = sampleFollower({ archive: sampleArchive({ lastSurvey: null }) });
 
-test.for<[string, number | undefined, FollowerStatus, number, number]>([
+test.for<[string, number, FollowerStatus, number, number]>([
   ['is ready at once', 0, WITHOUT_ETCD, 0, 0],
   ['has yet to reach etcd', 1_000, WITHOUT_ETCD, 45_000, 45_000],
   ['has yet to list its archive', 1_000, UNLISTED, 5_000, 5_000],
   ['is never ready', 20_000, WITHOUT_ETCD, NEVER, 40_000],
   ['has run for a minute', 60_000, WITHOUT_ETCD, NEVER, 0],
-  ['does not tell its age', undefined, WITHOUT_ETCD, NEVER, 0],
 ])(
   'how long `backup status` waits for a follower that %s',
   async ([, uptimeMs, before, readyAtMs, waitMs]) => {
@@ -35,7 +34,7 @@ test.for<[string, number | undefined, FollowerStatus, number, number]>([
       },
     };
     // The age stands still, as that of a follower which starts again and again.
-    const read = async (): Promise<FollowerStatus> => ({
+    const read = async (): Promise<ServedStatus> => ({
       ...(nowMs < readyAtMs ? before : sampleFollower()),
       uptimeMs,
     });

@@ -14,7 +14,7 @@ const metrics = createRegistry(FOLLOWER_SERIES);
 async function ask(changes: Partial<FollowerView>, path: string, init: RequestInit = {}): Promise<Response> {
   const api = createFollowerApi({
     saveBookmark: () => Promise.resolve(),
-    view: () => sampleFollower(changes),
+    view: () => ({ ...sampleFollower(changes), uptimeMs: 0 }),
     fulls: NO_FULLS,
     metrics,
     gate: gateOf('secret'),

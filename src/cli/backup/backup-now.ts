@@ -10,7 +10,6 @@ import { formatBytes } from '../../base/quantities.ts';
 import { type BackupAnswer, backupAnswerSchema } from '../../protocol/api/answers.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
-import { knownCircumstances } from '../common/advised-options.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
 import { printLine } from '../common/output.ts';
 import { forReader } from '../common/reader.ts';
@@ -89,8 +88,6 @@ function describe(answer: BackupAnswer): Message {
 
 async function showStatus(flags: QueryFlags, running: Command): Promise<void> {
   const client = await connect({ ...flags, scheduler: await findArchiver(running) });
-  if (knownCircumstances().isFollower) return await showFollowerStatus(client, flags);
-
   const view = await client.view().catch((error: unknown) => {
     if (hasCode(error, 'is-follower')) return null;
     throw error;

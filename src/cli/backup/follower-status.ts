@@ -1,8 +1,6 @@
-import pRetry from 'p-retry';
 import { archiveSummary } from '../../assessment/archive-status.ts';
 import { copySummary } from '../../assessment/copy-status.ts';
 import { formatAge } from '../../base/duration.ts';
-import { hasCode } from '../../base/errors.ts';
 import { command, type Message, readMessage, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import { printableAll } from '../../base/printable-text.ts';
@@ -11,6 +9,7 @@ import {
   FOLLOWER_PATH,
   type FollowerStatus,
   followerStatusSchema,
+  type ServedStatus,
 } from '../../protocol/api/follower-status.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
@@ -24,13 +23,14 @@ import { paintPhrase } from '../status/paint-phrase.ts';
 
 /** A follower that starts may have to watch the archive for another writer, which takes up to 45 seconds. */
 const START_MS_MAX = 60_000;
-/** systemd reports a start before the process listens, which takes seconds on a busy host. */
-const LISTEN_MS_MAX = 8_000;
 const POLL_MS = 200;
 
 /** `backup status` of a follower. */
 export async function showFollowerStatus(client: SchedulerClient, flags: QueryFlags): Promise<void> {
-  const status = await readOnceStarted(() => readOnceListening(client), createSystemClock());
+  const status = await readOnceStarted(
+    () => client.read(FOLLOWER_PATH, followerStatusSchema),
+    createSystemClock(),
+  );
   if (knownCircumstances().directory === undefined)
     noteCircumstances({ location: { archive: status.archive.place } });
 
@@ -41,26 +41,16 @@ export async function showFollowerStatus(client: SchedulerClient, flags: QueryFl
   process.exitCode = status.healthy && faults.length === 0 ? 0 : 1;
 }
 
-async function readOnceListening(client: SchedulerClient): Promise<FollowerStatus> {
-  return await pRetry(() => client.read(FOLLOWER_PATH, followerStatusSchema), {
-    retries: LISTEN_MS_MAX / POLL_MS,
-    maxRetryTime: LISTEN_MS_MAX,
-    factor: 1,
-    minTimeout: POLL_MS,
-    shouldRetry: ({ error }) => hasCode(error, 'unreachable'),
-  });
-}
-
 /**
  * A start passes through states that look like faults, such as having no member or no full backup. So a follower that is
  * not ready gets the rest of its first minute, and an older one is judged at once.
  */
 export async function readOnceStarted(
-  read: () => Promise<FollowerStatus>,
+  read: () => Promise<ServedStatus>,
   clock: Clock,
 ): Promise<FollowerStatus> {
   let status = await read();
-  const leftMs = START_MS_MAX - (status.uptimeMs ?? START_MS_MAX);
+  const leftMs = START_MS_MAX - status.uptimeMs;
   if (isReady(status) || leftMs <= 0) return status;
 
   printNote(`the follower has just started; waiting up to ${formatAge(leftMs)} until it is ready`);

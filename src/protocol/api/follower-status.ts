@@ -13,7 +13,8 @@ export const followerStatusSchema = followerViewSchema.extend({
   warnings: problemsSchema,
   /** The other problems, and the missing proofs. */
   conditions: problemsSchema,
-  /** How long it has been serving its API. A follower of 0.9 does not say. */
-  uptimeMs: z.number().optional(),
+  /** How long it has been serving its API. */
+  uptimeMs: z.number(),
 });
-export type FollowerStatus = z.infer<typeof followerStatusSchema>;
+export type ServedStatus = z.infer<typeof followerStatusSchema>;
+export type FollowerStatus = Omit<ServedStatus, 'uptimeMs'>;

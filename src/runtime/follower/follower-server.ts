@@ -6,7 +6,7 @@ import { createFollowerApi } from '../../follower/follower-api.ts';
 import { FOLLOWER_SERIES } from '../../follower/follower-metrics.ts';
 import { assessFollower } from '../../follower/follower-status.ts';
 import { createAudit } from '../../framework/api/api-audit.ts';
-import type { FollowerStatus } from '../../protocol/api/follower-status.ts';
+import type { FollowerStatus, ServedStatus } from '../../protocol/api/follower-status.ts';
 import { createRegistry } from '../../protocol/api/metric-series.ts';
 import { urlOf } from '../../protocol/launch.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
@@ -44,7 +44,7 @@ export async function startFollowerServer(
   const security = await openFollowerSecurity(options, { clock, log });
   const audit = createAudit({ clock, log, append: (entry) => store.append('audit', entry) });
   const startMs = clock.monotonicMs();
-  const status = (): FollowerStatus => ({
+  const status = (): ServedStatus => ({
     ...assessFollower(follower.view(), [...findings(), ...security.warnings()]),
     uptimeMs: Math.round(clock.monotonicMs() - startMs),
   });

@@ -53,11 +53,12 @@ const RESPONSE_TIMEOUT_MS = 10_000;
 /** The scheduler searches the archive for a restore for up to 25 seconds, and waits 16 for a member's prefixes. */
 const READING_TIMEOUT_MS = 35_000;
 const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
-/** The number of connection retries. They span two seconds, which is enough for a scheduler to restart. */
-const RESTART_RETRIES = 8;
+/**
+ * How long a refused connection is retried. A scheduler's time is shorter than the timeout of one connection, so that a
+ * silent host or port is tried only once. systemd reports a follower's start seconds before it listens on a busy host.
+ */
+const RESTART_MS = { scheduler: 2_000, follower: 10_000 };
 const RETRY_DELAY_MS = 250;
-/** Shorter than the timeout of one connection, so that a silent host or port is tried only once. */
-const RETRYING_MS_MAX = 4_000;
 const VIEW_PATH = '/v1/view';
 
 /** How requests reach the scheduler: directly or through a proxy. Redirects are never followed. */
@@ -122,7 +123,7 @@ export function followerError(subject: string): SchedulerClientError {
 }
 
 export interface SchedulerClientOptions {
-  /** Whether to retry refused connections for two seconds, because the scheduler may be restarting. Default: false. */
+  /** Whether to retry refused connections for some seconds, because the service may be restarting. Default: false. */
   readonly retryDuringRestart?: boolean;
   /** Comes before the usual advice if the scheduler cannot be reached. */
   readonly absenceAdvice?: Message | undefined;
@@ -145,7 +146,7 @@ export function createSchedulerClient(
 ): SchedulerClient {
   const route = typeof target === 'string' ? directRoute(target, options.absenceAdvice) : target;
   const { base } = route;
-  const retries = options.retryDuringRestart === true ? RESTART_RETRIES : 0;
+  const retryMs = options.retryDuringRestart === true ? RESTART_MS[route.server ?? 'scheduler'] : 0;
   const { token = null, tokenError, onLearned } = options;
   // Avoid the built-in fetch, because it blocks some ports that a scheduler may use, such as 10080.
   const given: ApiChannel = { http: createHttpTransport(route.tls), base, token, problem: null };
@@ -158,7 +159,7 @@ export function createSchedulerClient(
       await route.onAbsence(error, isUndelivered || request.method !== 'POST');
       return await send(request);
     };
-    const response = await sendWithRetries(channel, route, request, retries).catch((error: unknown) => {
+    const response = await sendWithRetries(channel, route, request, retryMs).catch((error: unknown) => {
       if (error instanceof SchedulerClientError && hasCode(error.cause, 'aborted')) return error;
       throw error instanceof Error && isUntrusted(error.cause) ? (tokenError ?? error) : error;
     });
@@ -262,13 +263,13 @@ async function sendWithRetries(
   channel: () => Promise<ApiChannel>,
   route: SchedulerRoute,
   request: ApiRequest,
-  retries: number,
+  retryMs: number,
 ): Promise<ApiResponse & Pick<ApiChannel, 'problem'>> {
   const { base, hints, server = 'scheduler' } = route;
   try {
     return await pRetry(async () => await sendOnce(await channel(), route, request), {
-      retries,
-      maxRetryTime: RETRYING_MS_MAX,
+      retries: retryMs / RETRY_DELAY_MS,
+      maxRetryTime: retryMs,
       factor: 1,
       minTimeout: RETRY_DELAY_MS,
       shouldRetry: ({ error }) => error instanceof HttpTransportError && error.code === 'connect-failed',
