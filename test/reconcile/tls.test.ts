@@ -226,6 +226,20 @@ describe('the switch', () => {
     expect(world.record.tls).toMatchObject({ keepsOldScheme: true, authorities: [{ id: 'ca-2' }] });
   });
 
+  it('closes http only with the option', () => {
+    const world = worldThatIs('open');
+    world.setOption(true);
+    world.reach('peers');
+
+    world.setOption(false);
+    expect(world.command('close').outcome).toBe('refused');
+    expect(world.record.tls?.keepsOldScheme).toBe(true);
+
+    world.command('disable');
+    world.reach('clients');
+    expect(world.command('close').message).toContain('stop serving https');
+  });
+
   it('restarts one member at a time in rounds, and keeps the old scheme until it is closed', () => {
     const world = worldThatIs('open');
     world.setOption(true);

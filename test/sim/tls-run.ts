@@ -188,7 +188,15 @@ async function insist(
     const isOver = verb === 'rotate-ca' && world.record()?.tls?.authorities.every(({ id }) => id !== signer);
     if (world.schedulerRuns && isOver !== true && world.clock.monotonicMs() - sentAtMs >= REPEAT_MS) {
       sentAtMs = world.clock.monotonicMs();
-      world.send({ kind: 'tls', verb, force: force || world.record()?.size === 1, by: 'operator' });
+      const order = {
+        kind: 'tls',
+        verb,
+        force: force || world.record()?.size === 1,
+        by: 'operator',
+      } as const;
+      world.send(order, ({ message }) => {
+        if (message.includes('this would close http')) world.send({ ...order, verb: 'disable' });
+      });
     }
     return false;
   };

@@ -62,6 +62,15 @@ test.each([
     story: 'switches a member whose start a restored record has forgotten',
     situation: [/start etcd \(join\).*together with its record/s, /the TLS restart of etcd-2 is done/],
   },
+  {
+    seed: 523_669_968,
+    story: 'closes the scheme that the operator means, although the record is lost on the way to http',
+    situation: [
+      /https is closed/,
+      /refused this would close http/,
+      /is done the client port stops serving https/,
+    ],
+  },
 ])('a simulated cluster $story', async ({ seed, situation }) => {
   await expectSituation({ seed, scenario: 'tls' }, situation);
 });

@@ -119,6 +119,14 @@ function close(pass: Pass, tls: Draft<TlsRecord>): CommandAnswer {
   const isOn = tls.wanted === 'required';
   const [old, next] = isOn ? ['http', 'https'] : ['https', 'http'];
   if (!tls.keepsOldScheme) return already(`${old} is closed${tls.change === null ? '' : ', or about to be'}`);
+  // The volumes do not tell the direction of a switch, so a scheduler that has lost its record heads for TLS (rule H3).
+  if (isOn && pass.spec.tls?.isRequired !== true) {
+    return refused(
+      sentences`this would close http, but the scheduler runs without ${option('--tls', 'required')}`,
+      sentences`To close http, set that option. To close https, run ${command('tls disable')} first.`,
+    );
+  }
+
   const serves = isOn ? servesTls : servesPlain;
   const isRestarting = (seat: Seat): boolean => tls.change !== null && !hasSetup(pass, seat);
   if (boundSeats(pass).some((seat) => !serves(seat) || isRestarting(seat))) {
