@@ -196,11 +196,9 @@ async function checkIdle(world: World, idleMs: number): Promise<void> {
 
 /** Otherwise the member's data is not protected, and no rolling restart includes it. */
 function checkStartsKnown(world: World): void {
-  for (const { host, serving, data } of world.etcd.running) {
-    const seat = world
-      .record()
-      ?.seats.find((one) => one.host === host && one.data?.memberId === data.memberId);
-    if (serving && seat?.data?.started === false)
+  for (const { host, serving } of world.etcd.running) {
+    const seat = world.record()?.seats.find((one) => one.host === host);
+    if (serving && seat !== undefined && seat.data?.started !== true)
       throw new Error(`S5 violated: etcd serves on ${host}, but the record says that it has never started`);
   }
 }

@@ -63,6 +63,11 @@ test.each([
     situation: [/start etcd \(join\).*together with its record/s, /the TLS restart of etcd-2 is done/],
   },
   {
+    seed: 900_000_219,
+    story: 'switches a member whose volume a restored record takes for empty',
+    situation: [/start etcd \(join\).*together with its record/s, /the TLS restart of etcd-0 is done/],
+  },
+  {
     seed: 523_669_968,
     story: 'closes the scheme that the operator means, although the record is lost on the way to http',
     situation: [

@@ -10,11 +10,13 @@ import {
 } from '../members/failing-launches.ts';
 import { findLoss, isVolumeBlank } from '../members/find-loss.ts';
 import { isBeingRemoved, type Membership, memberOf, membershipOf } from '../members/membership.ts';
-import { amendData, compareLogs, raiseFloor } from '../members/seat-data.ts';
+import { amendData, compareLogs, noteData, raiseFloor } from '../members/seat-data.ts';
 import { isSilentTooLong } from '../members/silence.ts';
 import { hasTimedOut } from '../members/timeouts.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, viewOf } from '../pass.ts';
 import { hasQuorum } from '../quorum.ts';
+import { hasCurrentData } from '../recovery/fates.ts';
+import { hasLeftThisEpoch } from '../recovery/old-sources.ts';
 import { launchable } from '../versions/artifacts.ts';
 
 /**
@@ -29,6 +31,7 @@ export function recordEvidence(pass: Pass): void {
   for (const seat of pass.record.seats) {
     const hadTimedOut = seat.lost === null && hasTimedOut(pass, seat);
     recordTaskState(pass, membership, seat);
+    recordStart(pass, seat);
     recordStatus(pass, seat);
     reinstateIfIntact(pass, membership, seat);
     const mayAbandon = mayBeAbandoned(pass, membership, seat);
@@ -145,17 +148,23 @@ function outranks(next: TaskEnd, previous: TaskEnd): boolean {
   return previous.standing === 'asserted' && next.standing !== 'asserted';
 }
 
+/** A record from a backup may be older than the orders that have prepared and started a member. The volume knows. */
+function recordStart(pass: Pass, seat: DraftSeat): void {
+  const status = freshStatus(pass, seat);
+  if (status === null || pass.record.epoch.phase !== 'formed' || !hasCurrentData(pass, status)) return;
+
+  if (seat.data !== null) amendData(seat, { started: true });
+  else if (!hasLeftThisEpoch(pass, seat)) noteData(pass, seat);
+}
+
 function recordStatus(pass: Pass, seat: DraftSeat): void {
   const status = freshStatus(pass, seat);
   const { data } = seat;
   if (status === null || data === null) return;
   const { identity } = status;
   const same = identity !== null && identity.epoch === data.epoch && identity.attempt === data.attempt;
-  if (same && pass.record.epoch.phase === 'formed') {
-    if (data.memberId === null && identity.memberId !== null)
-      amendData(seat, { memberId: identity.memberId });
-    // A record from a backup may be older than the order to start.
-    if (identity.started) amendData(seat, { started: true });
+  if (same && data.memberId === null && identity.memberId !== null && pass.record.epoch.phase === 'formed') {
+    amendData(seat, { memberId: identity.memberId });
   }
   if (hasAnswered(status)) forgiveLaunches(seat);
   raiseFloor(pass, seat, FLOOR_LAG_ENTRIES);
