@@ -73,7 +73,8 @@ export const TLS_PROBLEMS = {
     next: CERTIFICATES,
   }),
   'tls-option-off': row('notice', 'service', 'Notice', {
-    meaning: 'The cluster has TLS, but the scheduler runs with `--tls=off`.',
+    meaning:
+      'The cluster has TLS, but the scheduler runs with `--tls=off`, or without `--tls` in the middle of a switch.',
     guidance: 'Set `--tls=required`. To switch TLS off instead, run `tls disable`.',
     next: CERTIFICATES,
   }),

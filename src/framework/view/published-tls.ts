@@ -30,7 +30,10 @@ export function tlsViewOf({ record, observation, authority }: Source, spec: Pick
     return running == null ? [seat] : [{ tls: running }];
   });
   const revoked = [...revokedSerials(tls?.issued ?? []), ...(tls?.inheritedRevocations ?? [])];
-  const isOff = spec.tls?.isRequired === false && spec.tls.isAbsent !== true;
+  // A closed cluster needs no option, but `tls close` does.
+  const isOff =
+    spec.tls?.isRequired === false && (spec.tls.isAbsent !== true || tls?.keepsOldScheme === true);
+  const lacksOption = tls?.wanted === 'required' && isOff;
   const state = {
     wanted: tls?.wanted ?? 'off',
     isChanging: tls?.change != null,
@@ -40,8 +43,8 @@ export function tlsViewOf({ record, observation, authority }: Source, spec: Pick
   return {
     ...state,
     notices: [
-      ...(record?.epoch.phase === 'formed' ? openNotices(state) : []),
-      ...(tls?.wanted === 'required' && isOff ? [FORGOTTEN] : []),
+      ...(record?.epoch.phase === 'formed' ? openNotices(state, lacksOption) : []),
+      ...(lacksOption ? [FORGOTTEN] : []),
       ...(tls?.signer == null ? [] : authorityNoticesOf(spec, tls, observation)),
       ...(tls === undefined ? [] : exposureWarnings(authority)),
       ...(tls?.signer != null && authority?.problem === null ? copyNotices(authority) : []),
@@ -85,7 +88,7 @@ export function openByDefaultWarnings(
 
 const FORGOTTEN: Finding = {
   code: 'tls-option-off',
-  message: sentences`the cluster keeps TLS although ${option('--tls')} is off; set ${option('--tls', 'required')}, or run ${command('tls disable')}`,
+  message: sentences`the cluster keeps TLS although ${option('--tls')} does not ask for it; set ${option('--tls', 'required')}, or run ${command('tls disable')}`,
 };
 
 function copyNotices({ copyProblem = null }: NonNullable<Source['authority']>): readonly Finding[] {
@@ -107,6 +110,7 @@ export function closureOf({ record, observation }: Pick<Source, 'record' | 'obse
 
 function openNotices(
   state: Pick<TlsView, 'wanted' | 'isChanging' | 'servesPlain' | 'servesTls'>,
+  lacksOption: boolean,
 ): readonly Finding[] {
   if (!state.servesTls) {
     const advice = state.wanted === 'off' ? sentences`; set ${option('--tls', 'required')}` : '';
@@ -114,8 +118,9 @@ function openNotices(
   }
   if (!state.servesPlain) return [];
   const old = state.wanted === 'off' ? 'TLS is still served too' : 'plain clients are still served';
-  const advice = state.isChanging
-    ? ''
-    : sentences`; when all clients have moved, run ${command('tls close')}`;
+  const advice =
+    state.isChanging || lacksOption
+      ? ''
+      : sentences`; when all clients have moved, run ${command('tls close')}`;
   return [{ code: 'old-scheme-open', message: sentences`${old}${advice}` }];
 }

@@ -50,6 +50,8 @@ export function isSwitchGoingOn(view: PublishedView): boolean {
 /** What is left of a switch to TLS, with the next command. Empty if there is none. */
 export function closingSteps(view: PublishedView, platform: Pick<Platform, 'command'>): readonly string[] {
   if (view.tls?.wanted !== 'required' || !view.tls.servesPlain) return [];
+  // That notice names both ways on.
+  if (view.tls.notices.some(({ code }) => code === 'tls-option-off')) return [];
 
   const next = (words: readonly string[]): string => `Next: ${platform.command(...words).typed}`;
   const cost = when(view.size === 1, 'Clients cannot write while the only member restarts.');

@@ -4,6 +4,7 @@ import { tlsLines } from '../../../src/assessment/tls-status.ts';
 import { createMetrics } from '../../../src/framework/view/metrics.ts';
 import { tlsViewOf } from '../../../src/framework/view/published-tls.ts';
 import { tlsWarningsOf } from '../../../src/framework/view/tls-warnings.ts';
+import { closingSteps } from '../../../src/install/start/closing.ts';
 import type { TlsRecord } from '../../../src/protocol/record/tls-record.ts';
 import type { TlsStage } from '../../../src/protocol/tls/member-tls.ts';
 import type { Observation } from '../../../src/reconcile/observation.ts';
@@ -51,6 +52,18 @@ test('a cluster is called closed only when no member still runs with the old sch
     'required',
     expect.stringContaining('tls-option-off'),
   ]);
+});
+
+test.for([true, false])('nobody is told to close http without the option (absent: %s)', (isAbsent) => {
+  const spec = { tls: { ...optionOf(false).tls, isAbsent } };
+  const switching = snapshotOf({ keepsOldScheme: true }, 'peers');
+  const text = textOf(switching, spec).join('\n');
+
+  expect(text).toContain('set --tls=required, or run etcd-mesos tls disable');
+  expect(text).not.toContain('tls close');
+  expect(
+    closingSteps(sampleView({ tls: tlsViewOf(switching, spec) }), { command: () => expect.unreachable() }),
+  ).toEqual([]);
 });
 
 test('a member lacks a revocation until it reports it', () => {
