@@ -76,23 +76,28 @@ export class S3Bucket {
   /** Sends a request, and retries it on transient errors. */
   async request<T>(failure: string, signal: AbortSignal, send: (tries: number) => Promise<T>): Promise<T> {
     throwIfAborted(signal);
-    let isAdapted = false;
-    const shouldRetry = async (error: unknown): Promise<boolean> => {
-      if (signal.aborted) return false;
-      if (!isAdapted && (await this.#adapt(error))) {
+    let [tries, isAdapted] = [0, false];
+    // A server that returns for the last retry may name another region, so adapting uses up none.
+    const attempt = async (): Promise<T> => {
+      tries += 1;
+      try {
+        return await send(tries);
+      } catch (error) {
+        if (signal.aborted || isAdapted || !(await this.#adapt(error))) throw error;
+
         isAdapted = true;
-        return true;
+        return await attempt();
       }
-      return codeOf(error) === 'unavailable';
     };
+
     try {
-      return await pRetry(send, {
+      return await pRetry(attempt, {
         retries: RETRIES,
         minTimeout: RETRY_FIRST_MS,
         maxTimeout: RETRY_MAX_MS,
         randomize: true,
         signal,
-        shouldRetry: async ({ error }) => await shouldRetry(error),
+        shouldRetry: ({ error }) => !signal.aborted && codeOf(error) === 'unavailable',
       });
     } catch (error) {
       throwIfAborted(signal);

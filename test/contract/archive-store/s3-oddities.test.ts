@@ -421,6 +421,22 @@ test.for([
   expect(requests.filter(({ headers }) => headers.authorization?.includes('/us-east-1/'))).toHaveLength(1);
 });
 
+test('the store switches the region although the server returns only for the last retry', async () => {
+  const opened = await open();
+  let outage = 5;
+  quirk = ({ headers }, response) => {
+    outage -= 1;
+    if (outage >= 0) return reject(response, 503, 'SlowDown');
+    if (headers.authorization?.includes('/eu-west-1/') === true) return false;
+
+    response.setHeader('x-amz-bucket-region', 'eu-west-1');
+    return reject(response, 400, 'AuthorizationHeaderMalformed');
+  };
+
+  await opened.put('a', Buffer.from('x'), put);
+  expect(objects.size).toBe(1);
+});
+
 test.for(['AWS_SHARED_CREDENTIALS_FILE', 'an option'])(
   'the credentials file in %s is read again when the credentials expire',
   async (source) => {
