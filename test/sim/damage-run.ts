@@ -146,5 +146,4 @@ async function loseIntact(scene: Scene): Promise<void> {
   await destroy(scene, lost);
 }
 
-/** Returns what `status` says about the members' data. */
 const isReported = (world: World): boolean => reportOf(world) !== '';
