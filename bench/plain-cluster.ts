@@ -49,8 +49,9 @@ export async function withPlainCluster<T>(
     return join(directory, name);
   };
   const files = {
-    server: write('server.pem', `${key}\n${certificates?.server}`),
-    peer: write('peer.pem', `${key}\n${certificates?.peer}`),
+    key: write('member.key', key),
+    server: write('server.pem', certificates?.server ?? ''),
+    peer: write('peer.pem', certificates?.peer ?? ''),
     client: write('client.pem', `${identity.key}\n${identity.cert}`),
     ca: write('ca.pem', identity.ca),
     revocationList: write('revoked.crl', Buffer.from(revocationList ?? '', 'base64')),

@@ -1,8 +1,11 @@
+import { createPrivateKey } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { INHERITED_FILE } from '../src/base/ports.ts';
 import { createLogin } from '../src/etcd/login.ts';
 import type { ClientIdentity, EtcdEndpoint } from '../src/etcd/port.ts';
 import { readProcessTable } from '../src/local/containers/process-table.ts';
+import { keyPem } from '../src/protocol/tls/self-signed.ts';
 import { clock } from './wait.ts';
 
 /** How long a member's identity is used before it is read again. */
@@ -21,7 +24,7 @@ export function useRootPassword(password: string | null): void {
 
 /**
  * Returns an endpoint with root's rights for a member on this machine, open or closed. Like an administrator on the
- * agent, it borrows the supervisor's certificate from the volume, and so needs no scheduler.
+ * agent, it borrows the supervisor's certificate from the volume and etcd's key, and so needs no scheduler.
  */
 export function endpointAt(url: string): EtcdEndpoint {
   return { url, identity: () => cachedIdentityAt(url), login };
@@ -39,6 +42,9 @@ function cachedIdentityAt(url: string): ClientIdentity | null {
   if (identity !== null) cache.set(url, { identity, readAtMs: clock.monotonicMs() });
   return identity;
 }
+
+/** Where root finds the plain key of a running etcd. */
+export const keyFileOf = (pid: number): string => INHERITED_FILE.replace('self', String(pid));
 
 const lastPids = new Map<string, number>();
 
@@ -58,10 +64,11 @@ function identityAt(url: string): ClientIdentity | null {
       lastPids.set(url, pid);
       const file = join(`/proc/${pid}/root`, dirname(flag('--cert-file=') ?? ''), 'credentials.json');
       const { held } = JSON.parse(readFileSync(file, 'utf8')) as { held: string };
-      const { key, certificates, ca } = JSON.parse(held) as ClientIdentity & {
-        certificates: { client: string };
-      };
-      return { key, cert: certificates.client, ca };
+      const { certificates, ca } = JSON.parse(held) as { certificates: { client: string }; ca: string };
+      const keyFile = flag('--key-file=') ?? '';
+      // A member of release 0.10 has the key on its volume.
+      const keyPath = keyFile === INHERITED_FILE ? keyFileOf(pid) : join(`/proc/${pid}/root`, keyFile);
+      return { key: keyPem(createPrivateKey(readFileSync(keyPath))), cert: certificates.client, ca };
     } catch {
       // The process has ended, or its volume is gone.
     }

@@ -140,7 +140,7 @@ function metadata(): object {
     ].join('\n'),
     postInstallNotes: [
       'etcd is starting. Follow its progress with `dcos etcd status`, or open /service/<service.name>/ on your cluster.',
-      "An agent's file API serves the members' volumes, with their data and keys, and may serve mounted secrets. " +
+      "An agent's file API serves the members' volumes, with their data, and may serve mounted secrets. " +
         'Close it with --authenticate_http_readonly and the ACL access_sandboxes. See docs/security.md.',
       'To change an option, edit options.json in the configuration directory, and run etcd-mesos start.',
       'The manual is docs/dcos.md in the etcd-mesos repository.',

@@ -153,9 +153,12 @@ export interface ProcessSpec {
   readonly args: readonly string[];
   readonly cwd: string;
   readonly env: Readonly<Record<string, string>>;
+  /** The descriptor of an open file, which the process can read as {@link INHERITED_FILE}. */
+  readonly inherited?: number | undefined;
   /** Called for each line of stdout and stderr. Lines exclude the newline and are truncated to 64 KiB. */
   readonly onLine?: (line: string, stream: 'stdout' | 'stderr') => void;
 }
+export const INHERITED_FILE = '/proc/self/fd/3';
 export interface RunningProcess {
   readonly pid: number;
   /** Resolves once the process has exited and been reaped. */

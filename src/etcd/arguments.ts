@@ -11,7 +11,8 @@ export interface EtcdTuning {
 
 /** The absolute paths of etcd's TLS files. */
 export interface EtcdTlsFiles {
-  /** `server` and `peer` each hold a key and its certificate chain. */
+  /** The key of both `server` and `peer`, which are certificate chains. */
+  readonly key: string;
   readonly server: string;
   readonly peer: string;
   readonly ca: string;
@@ -81,12 +82,12 @@ export function etcdArguments(start: EtcdStart): readonly string[] {
 function tlsArguments({ files, peerName }: NonNullable<EtcdStart['tls']>, minor: number): readonly string[] {
   return [
     `--cert-file=${files.server}`,
-    `--key-file=${files.server}`,
+    `--key-file=${files.key}`,
     `--trusted-ca-file=${files.ca}`,
     `--client-crl-file=${files.revocationList}`,
     '--client-cert-auth=true',
     `--peer-cert-file=${files.peer}`,
-    `--peer-key-file=${files.peer}`,
+    `--peer-key-file=${files.key}`,
     `--peer-trusted-ca-file=${files.ca}`,
     `--peer-crl-file=${files.revocationList}`,
     '--peer-client-cert-auth=true',

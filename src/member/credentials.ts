@@ -8,7 +8,10 @@ export type TlsDelivery = (OrderBody & { readonly kind: 'tls' })['args'];
 export interface MemberCredentials {
   /** Base64-encoded SPKI DER. Once read, it stays the same for the life of the supervisor. */
   publicKey(): string;
-  /** `null` if nothing was ever delivered, or if the volume's copy is damaged. The scheduler then delivers it again. */
+  /**
+   * `null` if nothing was ever delivered, or if the volume's copy is damaged. Its grant names another key if the seal
+   * did not open. In each case, the scheduler delivers it again.
+   */
   stored(): MemberTls | null;
   /** Reads the volume's copy, unless that was done before. Rejects with a `VolumeError`. */
   load(): Promise<void>;
@@ -17,6 +20,8 @@ export interface MemberCredentials {
   /** Rejects with a {@link DeliveryError} or a `VolumeError`. */
   store(delivery: TlsDelivery): Promise<void>;
   files(): EtcdTlsFiles;
+  /** The open file with the plain key, which etcd must inherit. There is none while the member has no certificates. */
+  keyDescriptor(): number | undefined;
 }
 
 /** A `tls` order does not give this member usable certificates. */

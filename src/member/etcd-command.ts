@@ -80,6 +80,7 @@ export function commandOn(
     args: setprivArguments(launch.etcdBinary, args),
     cwd: options.workDirectory,
     env: options.environment,
+    inherited: credentials?.keyDescriptor(),
   };
 }
 

@@ -15,6 +15,7 @@ export interface EtcdCommand {
   readonly args: readonly string[];
   readonly cwd: string;
   readonly env: Readonly<Record<string, string>>;
+  readonly inherited?: number | undefined;
 }
 /** Called for each start and restart. Once etcd has served requests, the command must not bootstrap a new cluster. */
 export type StartPlan = (hasServed: boolean) => EtcdCommand;

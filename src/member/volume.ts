@@ -9,7 +9,7 @@ import type { DataDraft, RecoveryStatus } from '../protocol/recovery/jobs.ts';
  *
  *     volume.json             the volume's owner, written atomically on first use.
  *     fence.json              the highest (epoch, generation) of any accepted order.
- *     tls/                    the member's key and certificates, once it has been given some.
+ *     tls/                    the member's sealed key and certificates, once it has been given some.
  *     epoch-<n>/identity.json identifies the data; written atomically after the data directory is created.
  *     epoch-<n>/floor.json    the highest Raft log position that the member has reported.
  *     epoch-<n>/outvoted      an empty file, present if a majority of the voters had other data.

@@ -17,7 +17,7 @@ import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts'
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { parseRecord } from '../../src/protocol/record/stored-record.ts';
 import { decodeStateFile } from '../../src/runtime/state/state-header.ts';
-import { endpointAt } from '../member-access.ts';
+import { endpointAt, keyFileOf } from '../member-access.ts';
 import { clock } from '../wait.ts';
 
 /*
@@ -95,6 +95,11 @@ export function etcdProcesses(cluster: string): readonly { readonly pid: number;
     const [owner, seat] = environmentOf(pid).get('MEMBER_OF_ETCD_MESOS')?.split('/') ?? [];
     return owner === cluster && seat !== undefined ? [{ pid, seat }] : [];
   });
+}
+
+/** The plain keys of a cluster's running members, in PEM. */
+export function memberKeysOf(cluster: string): readonly string[] {
+  return etcdProcesses(cluster).map(({ pid }) => readFileSync(keyFileOf(pid), 'utf8'));
 }
 
 function environmentOf(pid: number): ReadonlyMap<string, string> {

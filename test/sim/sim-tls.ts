@@ -79,7 +79,8 @@ export function createSimTls(clock: VirtualClock): SimTls {
         stored: () => volumes.get(place)?.state ?? null,
         load: () => Promise.resolve(),
         restoreFiles: () => Promise.resolve(),
-        files: () => ({ server: path, peer: path, ca: path, revocationList: path }),
+        files: () => ({ key: path, server: path, peer: path, ca: path, revocationList: path }),
+        keyDescriptor: () => undefined,
         store: async (delivery) => {
           await clock.sleep(2);
           if (refusing.includes(host)) throw new DeliveryError('the simulation refuses it');

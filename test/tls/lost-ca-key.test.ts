@@ -58,6 +58,29 @@ test('after a power cut, the members serve their clients although the key is los
   expect(keyFilesOf(trial)).toEqual([]);
 });
 
+test.for(['with its record', 'without its record'])(
+  'if no member’s seal opens after a power cut, a scheduler %s certifies new keys, and the cluster stays closed',
+  async (how, context) => {
+    const trial = await startClosedCluster(context);
+    const [client, revoked] = [await trial.issue('alice'), await trial.issue('revoked')];
+    await trial.command('tls', 'revoke', 'revoked');
+    const before = (await trial.inStage('closed')).record;
+    await expectRefused(revoked, client, before.seats);
+    const agents = [...trial.mesos.agents.keys()];
+    await trial.scheduler().kill();
+    await Promise.all(agents.map((agent) => trial.mesos.killHost(agent)));
+    for (const seat of before.seats) rmSync(join(trial.volumeOf(seat), 'tls/seal'));
+    if (how === 'without its record') rmSync(join(stateOf(trial.directory), 'record'));
+
+    await Promise.all(agents.map((agent) => trial.mesos.restartAgent(agent)));
+    trial.start();
+
+    await expectAccepted(client, before.seats);
+    await expectRefused(revoked, client, before.seats);
+    expect((await trial.inStage('closed')).record.epoch.number).toBe(before.epoch.number);
+  },
+);
+
 test.for(['alone', 'with the record', 'with the record and the order key'])(
   'the key is lost %s',
   async (how, context) => {

@@ -8,6 +8,7 @@ import { readProcessTable } from '../../src/local/containers/process-table.ts';
 import { createKeyPair, TLS_PATHS } from '../../src/protocol/api/tls.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.ts';
+import { memberKeysOf } from '../e2e/etcd-on-mesos.ts';
 import { skipWithout } from '../needs.ts';
 import { releaseFrom } from '../operations/releases.ts';
 import { ADMIN_TOKEN, PROXY_TOKEN } from '../readme-set-up.ts';
@@ -15,9 +16,8 @@ import { loseMajority, type RecoveryTrial, startRecoveryTrial } from '../recover
 
 /* Secrets are given as files, and the cluster makes more of them. None may show up anywhere else. */
 
-/** The only files that may hold a secret: those of the operator, the scheduler's keys, and the members' volumes. */
-const SECRET_FILES =
-  /^(given-|roles$|\w+\.token$|issued\/.*\.key$|state\/(ca-\w+|order-key)\.pem$|.*\/(volumes\/.*|etcd-volume)\/tls\/)/;
+/** The only files that may hold a secret: those of the operator, and the scheduler's keys. */
+const SECRET_FILES = /^(given-|roles$|\w+\.token$|issued\/.*\.key$|state\/(ca-\w+|order-key)\.pem$)/;
 const ZEROS = Buffer.alloc(65_536);
 const PRIVATE_KEY = /-----BEGIN PRIVATE KEY-----([^-]+)-----END PRIVATE KEY-----/g;
 
@@ -110,10 +110,12 @@ test('no key, password or token appears outside its file', async (context) => {
   await askAsProxy(given.proxy);
   await expect(askAsProxy(given.wrong)).rejects.toThrow('token');
   const [filesBefore, processesBefore] = [readFiles(trial), readProcesses(trial)];
+  const keysBefore = memberKeysOf(trial.record().cluster);
   await loseMajority(trial, clients);
 
   const files = [...filesBefore, ...readFiles(trial)];
-  const keys = files.filter(([name]) => SECRET_FILES.test(name)).flatMap(([, text]) => formsOfKeysIn(text));
+  const keyFiles = files.filter(([name]) => SECRET_FILES.test(name)).map(([, text]) => text);
+  const keys = [...keyFiles, ...keysBefore, ...memberKeysOf(trial.record().cluster)].flatMap(formsOfKeysIn);
   // The order key, the CA, alice, three members and two successors.
   expect(new Set(keys.map(([line]) => line)).size).toBe(8);
   const places = [

@@ -11,6 +11,7 @@ import type { MemberStatus } from '../../src/protocol/member-status.ts';
 import type { TlsStage } from '../../src/protocol/tls/member-tls.ts';
 import { createConnector } from '../../src/runtime/http/connector.ts';
 import { probePort } from '../../src/runtime/scheduler/port-probe.ts';
+import { keyFileOf } from '../member-access.ts';
 import { skipWithout } from '../needs.ts';
 import { etcdBinaries, scenarioEtcd } from '../real-etcd/binaries.ts';
 import { createSupervisedMember, resume, type SupervisedMember } from '../real-etcd/supervised-member.ts';
@@ -61,6 +62,8 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       await member.start();
     };
     const fileOf = (name: string): string => join(member.volumePath, 'tls', name);
+    const plainKey = async (): Promise<string> =>
+      await readFile(keyFileOf((await member.status()).etcd?.pid ?? Number.NaN), 'utf8');
 
     test('a closed member admits only valid certificates of its CA, and none of them as a peer', async () => {
       const [valid, revoked] = [await authority.client('app'), await authority.client('app')];
@@ -92,8 +95,8 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       });
       expect((await ask(supervisor, valid, '/v1/status')).status).toBe(200);
       expect((await ask(peer, valid, '/members')).status).toBe(0);
-      const own = await readFile(fileOf('peer.pem'), 'utf8');
-      expect((await ask(peer, { ...valid, key: own, cert: own }, '/members')).status).toBe(200);
+      const own = { key: await plainKey(), cert: await readFile(fileOf('peer.pem'), 'utf8') };
+      expect((await ask(peer, { ...valid, ...own }, '/members')).status).toBe(200);
       expect(await probePort(`https://127.0.0.1:${peer}/members`, within())).toMatchObject({
         publicKey: await publicKey(),
       });
@@ -192,7 +195,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
     test('files that are lost are restored, and a damaged key is replaced', async () => {
       await deliver('closed');
       await member.bootstrap();
-      for (const name of await readdir(fileOf('.'))) expect((await stat(fileOf(name))).mode & 0o077).toBe(0);
+      expect((await stat(fileOf('.'))).mode & 0o077).toBe(0);
       const valid = await authority.client('app');
       await rm(fileOf('revoked.der'));
       await writeFile(fileOf('server.pem'), 'garbage');

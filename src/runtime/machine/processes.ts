@@ -23,7 +23,7 @@ export function createProcesses(): Processes {
         const child = spawn(spec.command, [...spec.args], {
           cwd: spec.cwd,
           env: { ...spec.env },
-          stdio: ['ignore', 'pipe', 'pipe'],
+          stdio: ['ignore', 'pipe', 'pipe', spec.inherited ?? 'ignore'],
         });
         const fail = (cause: NodeJS.ErrnoException) => reject(startErrorOf(spec, cause));
         child.once('error', fail);

@@ -8,6 +8,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { OPTION_KEYS, optionSpec } from '../../../src/protocol/options/options.ts';
 import { createSchedulerClient } from '../../../src/runtime/http/scheduler-client.ts';
 import { runCli } from '../../cli/run-cli.ts';
+import { memberKeysOf } from '../../e2e/etcd-on-mesos.ts';
 import { lacksZooKeeper, skipWithout } from '../../needs.ts';
 import { PHASE_MS_MAX } from '../../production/trial.ts';
 import { ADMIN_TOKEN } from '../../readme-set-up.ts';
@@ -40,12 +41,17 @@ function fileOption({ directory }: RecoveryTrial, option: string, content = secr
   return `--${option}=${file}`;
 }
 
-/** A line from the body of each private key below the trial's directory, be it in PEM or inside JSON. */
-function privateKeys({ directory }: RecoveryTrial): readonly string[] {
-  return globSync(`${directory}/**/{*.pem,*.key,given-*,credentials.json}`).flatMap((file) =>
-    [...readFileSync(file, 'utf8').matchAll(/BEGIN PRIVATE KEY-----[\\n\s]+[\w+/]{24}([\w+/]{40})/g)].map(
-      ([, part = '']) => part,
-    ),
+/** A line from the body of each private key of the members and below the trial's directory, in PEM or inside JSON. */
+function privateKeys(trial: RecoveryTrial): readonly string[] {
+  const files = globSync(`${trial.directory}/**/{*.pem,*.key,given-*}`).map((file) =>
+    readFileSync(file, 'utf8'),
+  );
+  const members = globSync(`${trial.directory}/**/volume.json`).flatMap((file) =>
+    memberKeysOf((JSON.parse(readFileSync(file, 'utf8')) as { cluster: string }).cluster),
+  );
+
+  return [...files, ...members].flatMap((text) =>
+    [...text.matchAll(/BEGIN PRIVATE KEY-----[\\n\s]+[\w+/]{24}([\w+/]{40})/g)].map(([, part = '']) => part),
   );
 }
 

@@ -12,7 +12,7 @@ test.for([4, 5, 6])(
       ...{ listenPeerUrls: [], listenClientUrls: [], peerUrl: 'p', clientUrl: 'c', initialCluster: [] },
       state: 'new',
       options: etcdOptions.parse({}),
-      tls: { files: { server: 's', peer: 'p', ca: 'c', revocationList: 'r' }, peerName: 'n' },
+      tls: { files: { key: 'k', server: 's', peer: 'p', ca: 'c', revocationList: 'r' }, peerName: 'n' },
     });
     expect(own.filter((flag) => 'value' in (etcdFlagsKind.parse(flag) ?? {}))).toEqual(['--metrics=basic']);
   },
