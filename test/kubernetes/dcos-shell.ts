@@ -46,7 +46,7 @@ export async function openDcosShell(context: TestContext, variant: Variant): Pro
   // The apps' users must reach their sandboxes.
   chmodSync(tmpdir(), 0o755);
   const agents = [
-    ...agentNames(3).map((hostname) => ({ ...AGENT, hostname })),
+    ...agentNames(3).map((hostname) => ({ ...AGENT, hostname, servesFiles: variant === 'open' })),
     // Its disk is too small for etcd.
     { ...AGENT, hostname: NODE_HOST, diskMb: 100 },
   ];

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { isInPrivateMachine } from '../../scripts/kubernetes/machine.ts';
 import { lineOf } from '../../src/base/shell-quote.ts';
 import { type PublishedView, publishedViewSchema } from '../../src/protocol/api/view.ts';
+import { expectNoKeyServed } from '../agent-files.ts';
 import { lacksZooKeeper, skipUnless } from '../needs.ts';
 import { until } from '../wait.ts';
 import { type DcosShell, openDcosShell } from './dcos-shell.ts';
@@ -40,6 +41,8 @@ test('three commands give a closed, backed-up etcd and a running pod on open sou
   expect(view.endpoints.client.join()).toMatch(/^(https:[^,]+,?){3}$/);
 
   await expectClosedToNeighbour(shell, view);
+  await expectNoKeyServed(dcos.mesos, view);
+  expect(view.safety?.codes).toContain('agent-files-open');
   await type('dcos etcd backup now');
 
   const host = view.members[0]?.hostname;

@@ -14,7 +14,8 @@ let cluster: LocalCluster;
 let scheduler: ReturnType<typeof startScheduler>;
 let cleanups: (() => Promise<void>)[] = [];
 
-const size = { cpus: 2, memMb: 1024, diskMb: 2048 };
+/** The default executor of Apache Mesos calls its agent's API, and has no login. */
+const size = { cpus: 2, memMb: 1024, diskMb: 2048, servesFiles: true };
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-groups-'));

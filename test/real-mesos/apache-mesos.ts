@@ -1,13 +1,12 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import type { Random } from '../../src/base/ports.ts';
 import type {
   AgentSettings,
   LocalTask,
   MasterSettings,
   MesosPrograms,
 } from '../../src/local/cluster/mesos-programs.ts';
-import { findFreePort } from '../../src/local/cluster/port-range.ts';
 import { type ProcessTable, readProcessTable } from '../../src/local/containers/process-table.ts';
 import type { Realm } from '../../src/local/master/access/authentication.ts';
 import { controlGroupOf, removeAgentLeftovers } from './agent-leftovers.ts';
@@ -30,7 +29,6 @@ export function createApacheMesos(options: ApacheMesosOptions): MesosPrograms {
     agent: (agent) => ({
       words: [join(options.home, 'sbin/mesos-agent'), ...agentFlags(agent, options)],
     }),
-    agentPort,
     agentId,
     tasks: tasksOnDisk,
     release: options.isolation === 'linux' ? removeAgentLeftovers : () => undefined,
@@ -115,6 +113,7 @@ function agentFlags(agent: AgentSettings, { home, isolation, path }: ApacheMesos
     registration_backoff_factor: '100ms',
     resources: `cpus:${agent.cpus};mem:${agent.memMb};disk:${agent.diskMb};ports:[${begin}-${end}]`,
     executor_environment_variables: JSON.stringify(environment),
+    ...(agent.servesFiles === true ? {} : loginFlags(agent)),
     ...(attributes.length === 0 ? {} : { attributes: attributes.join(';') }),
     ...(agent.zone === undefined ? {} : { domain: faultDomain(agent.zone) }),
   });
@@ -129,27 +128,15 @@ function toFlags(flags: Readonly<Record<string, string | number | boolean>>): st
   return Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
 }
 
-/** Agents start side by side, so a port that one has drawn still looks free to the next. */
-const drawnPorts = new Set<number>();
-
-async function drawPort(random: Random): Promise<number> {
-  const port = await findFreePort(random);
-  if (drawnPorts.has(port)) return await drawPort(random);
-
-  drawnPorts.add(port);
-  return port;
-}
-
-async function agentPort(
-  { workDirectory }: { readonly workDirectory: string },
-  random: Random,
-): Promise<number> {
-  const path = `${workDirectory}.port`;
-  if (existsSync(path)) return Number(readFileSync(path, 'utf8'));
-  const port = await drawPort(random);
+/** Nobody has this login, so the API serves nobody, like that of a local agent. */
+function loginFlags({ workDirectory }: AgentSettings): Readonly<Record<string, string | boolean>> {
+  const path = `${workDirectory}.credentials`;
   mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(path, String(port));
-  return port;
+  writeFileSync(path, JSON.stringify({ credentials: [{ principal: 'nobody', secret: randomUUID() }] }), {
+    mode: 0o600,
+  });
+
+  return { http_credentials: path, authenticate_http_readonly: true, authenticate_http_readwrite: true };
 }
 
 function agentId(workDirectory: string): string | null {

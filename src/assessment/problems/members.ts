@@ -21,6 +21,15 @@ export const MEMBER_PROBLEMS = {
     keepsMemberDown: true,
     next: REPAIR,
   }),
+  'agent-files-open': row('warning', 'data', 'Warning', {
+    meaning: 'A member’s agent [serves its files](security.md#sandboxes) without a login.',
+    remedy: 'Require a login on each agent, as docs/security.md#sandboxes describes.',
+  }),
+  'agent-files-unknown': row('unproven', 'data', 'DataNotSafe', {
+    meaning:
+      'For five minutes, or since the scheduler’s start, a member’s agent has not shown whether it [serves its files](security.md#sandboxes) without a login.',
+    remedy: 'Let the schedulers reach the agent’s own port, which is usually 5051.',
+  }),
   'artifact-missing': row('warning', 'data', 'Blocked', {
     meaning: 'This scheduler lacks the member’s tarball. A copy on the volume is tried every minute.',
     remedy: 'Copy `artifacts` from the state directory of the scheduler that built it, and restart this one.',

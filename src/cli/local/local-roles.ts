@@ -144,6 +144,7 @@ interface AgentFlags {
   readonly attribute?: readonly (readonly [string, string])[];
   readonly zone?: string;
   readonly isolation?: 'volume/sandbox_path';
+  readonly serveFiles?: true;
   readonly logLevel: 'info';
 }
 
@@ -161,9 +162,13 @@ function registerAgent(command: Command): void {
     .option('--ip <address>', 'IP address to advertise in offers', '127.0.0.1')
     .option(
       '--port <number>',
-      'Port to advertise in offers; agents that share an IP address need different ports',
+      'Port of the agent’s file API; agents that share an IP address need different ports',
       integerParser(1, 65_535),
       5051,
+    )
+    .option(
+      '--serve-files',
+      'Serve the tasks’ sandboxes and volumes to anyone, as a real agent does by default',
     )
     .addOption(logLevel())
     .optionsGroup('What the agent offers:')
@@ -192,6 +197,7 @@ function registerAgent(command: Command): void {
         attributes: flags.attribute ?? [],
         zone: flags.zone ?? null,
         sandboxPathVolumes: flags.isolation === 'volume/sandbox_path',
+        servesFiles: flags.serveFiles === true,
         workDirectory: flags.workDir,
         master: flags.master,
         secretFile: flags.secretFile ?? null,

@@ -23,6 +23,8 @@ export interface LocalAgentOptions {
   readonly zone?: string;
   /** Enables the `volume/sandbox_path` isolator, which exposes volumes to tasks in a task group. Off by default. */
   readonly sandboxPathVolumes?: boolean;
+  /** Whether the agent's API needs no login, and serves the sandboxes and volumes to anyone. Off by default. */
+  readonly servesFiles?: boolean;
 }
 
 export interface LocalClusterOptions extends LocalMastersOptions {
@@ -135,8 +137,8 @@ export async function startLocalCluster(
   };
   try {
     const hostWorld = { ...world, programs, masters, directory, variables };
-    for (const [index, agent] of options.agents.entries()) {
-      hosts.push(await createLocalHost({ ...agent, index, mark: world.ids.uuid() }, hostWorld));
+    for (const agent of options.agents) {
+      hosts.push(await createLocalHost({ ...agent, mark: world.ids.uuid() }, hostWorld));
     }
     await Promise.all([masters.start(), ...hosts.map((host) => host.start())]);
   } catch (error) {

@@ -23,8 +23,8 @@ import {
 import type { LocalTask, MesosPrograms } from './mesos-programs.ts';
 import { claimPortRange, claimPorts, type PortRange } from './port-range.ts';
 
-/** The number of ports that an agent offers if no port range is configured. */
-const PORTS_DEFAULT = 100;
+/** The number of ports that an agent offers if no port range is configured, and that it listens on. */
+const PORT_COUNTS = { ports: 100, 'api-port': 1 } as const;
 
 export interface LocalHostWorld extends RoleWorld {
   readonly random: Random;
@@ -55,21 +55,21 @@ export interface LocalHost {
   release(): void;
 }
 
-/**
- * @param options.index the agent's index in the cluster
- * @param options.mark a new UUID that identifies the host's processes
- */
+/** @param options.mark a new UUID that identifies the host's processes */
 export async function createLocalHost(
-  options: LocalAgentOptions & { readonly index: number; readonly mark: string },
+  options: LocalAgentOptions & { readonly mark: string },
   world: LocalHostWorld,
 ): Promise<LocalHost> {
   const { programs, masters, clock } = world;
-  const { hostname, index, mark } = options;
+  const { hostname, mark } = options;
   const directory = join(world.directory, 'agents', hostname);
-  const claimed = options.ports === undefined ? await choosePorts(hostname, world) : null;
+  const claimed = options.ports === undefined ? await choosePorts(hostname, 'ports', world) : null;
   const ports = options.ports ?? [claimed?.begin ?? 0, claimed?.end ?? 0];
-  const port = await programs.agentPort({ index, workDirectory: directory }, world.random);
-  const agent = { hostname, ip: '127.0.0.1', port, ports, directory } satisfies LocalAgent;
+  const own: PortRange = await choosePorts(hostname, 'api-port', world).catch((error: unknown) => {
+    claimed?.release();
+    throw error;
+  });
+  const agent = { hostname, ip: '127.0.0.1', port: own.begin, ports, directory } satisfies LocalAgent;
   const marks = { ...world.variables, [HOST_VARIABLE]: mark };
   let identity: ProcessIdentity | null = null;
   let newestId: string | null = null;
@@ -116,6 +116,7 @@ export async function createLocalHost(
     release: () => {
       programs.release?.(directory);
       claimed?.release();
+      own.release();
     },
   };
 }
@@ -130,14 +131,16 @@ export async function killAll(
   throw new LocalMesosError('processes-left', `processes ${[...left].join(', ')} could not be killed`);
 }
 
-/** Chooses the agent's port range. The range survives restarts, because a framework may have reserved ports in it. */
+/** Chooses a port range of the agent. It survives restarts, because a framework may have reserved or stored its ports. */
 async function choosePorts(
   hostname: string,
+  kind: keyof typeof PORT_COUNTS,
   { directory, random }: Pick<LocalHostWorld, 'directory' | 'random'>,
 ): Promise<PortRange> {
-  const path = join(directory, 'agents', `${hostname}.ports`);
+  const path = join(directory, 'agents', `${hostname}.${kind}`);
   const earlier = readPorts(path);
-  const range = earlier === null ? await claimPortRange(PORTS_DEFAULT, random) : await claimPorts(...earlier);
+  const range =
+    earlier === null ? await claimPortRange(PORT_COUNTS[kind], random) : await claimPorts(...earlier);
   if (range === null) {
     const message = `agent ${hostname} must restart on its previous ports ${earlier?.join('-')}, but some are in use`;
     const hint = 'stop the processes that listen on these ports, or use a different cluster directory';

@@ -12,8 +12,6 @@ export function createLocalPrograms(program: readonly [string, ...string[]]): Me
   return {
     master: (master) => ({ words: [...program, ...masterArguments(master)] }),
     agent: (agent) => ({ words: [...program, ...agentArguments(agent)] }),
-    // The port only identifies the agent. Nothing listens on this port.
-    agentPort: ({ index }) => Promise.resolve(5051 + index),
     agentId: (workDirectory) => readStoredAgent(workDirectory)?.checkpoint.agentId ?? null,
     tasks: readTasks,
   };
@@ -63,6 +61,7 @@ function agentArguments(agent: AgentSettings): string[] {
   if (agent.secretFile !== null) args.push('--secret-file', agent.secretFile);
   if (agent.zone !== undefined) args.push('--zone', agent.zone);
   if (agent.sandboxPathVolumes === true) args.push('--isolation', 'volume/sandbox_path');
+  if (agent.servesFiles === true) args.push('--serve-files');
   return args;
 }
 

@@ -1,4 +1,3 @@
-import type { Random } from '../../base/ports.ts';
 import type { Realm } from '../master/access/authentication.ts';
 
 /**
@@ -8,11 +7,6 @@ import type { Realm } from '../master/access/authentication.ts';
 export interface MesosPrograms {
   master(master: MasterSettings): Command;
   agent(agent: AgentSettings): Command;
-  /** Returns the port that the agent listens on. The same work directory always gets the same port. */
-  agentPort(
-    agent: { readonly index: number; readonly workDirectory: string },
-    random: Random,
-  ): Promise<number>;
   /** Returns the agent ID stored in the work directory, or `null` if the agent has no ID yet. */
   agentId(workDirectory: string): string | null;
   /** Returns the tasks that the agent has checkpointed to disk. */
@@ -72,6 +66,7 @@ export interface AgentSettings {
   readonly zone?: string;
   /** Enables the `volume/sandbox_path` isolator. */
   readonly sandboxPathVolumes?: boolean;
+  readonly servesFiles?: boolean;
   /** Environment variables that identify the processes on this agent's simulated host. */
   readonly marks: Readonly<Record<string, string>>;
 }

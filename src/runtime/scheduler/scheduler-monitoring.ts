@@ -1,6 +1,7 @@
 import type { Finding } from '../../assessment/problems.ts';
 import type { Clock } from '../../base/ports.ts';
 import { fetchMetrics } from '../../etcd/metrics.ts';
+import { createAgentFilesWatch } from '../../framework/view/agent-files.ts';
 import { createHeapWatch } from '../../framework/view/memory-warnings.ts';
 import { createProxyReports, type ProxyReports } from '../../framework/view/proxy-reports.ts';
 import { createDiskWatch } from '../../framework/view/slow-disks.ts';
@@ -10,10 +11,12 @@ import { securestClientUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
 import { pinOf } from '../../protocol/members-port.ts';
 import { oneStartFlagsOf } from '../../protocol/options/option-groups.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { type BackupDisk, diskWarningsOf, watchBackupDisks } from '../archive/backup-disks.ts';
 import { collectDiagnostics } from '../diagnostics/own-diagnostics.ts';
 import type { Connector } from '../http/connector.ts';
+import { createHttpTransport } from '../http/http-transport.ts';
 import type { RecentLines } from '../log/recent-lines.ts';
 import { openDefaultWarnings } from '../open-defaults.ts';
 import type { FileWatch } from './named-files.ts';
@@ -25,8 +28,8 @@ export interface Monitoring {
   files(): NamedFiles | undefined;
   readonly noteProxy: ProxyReports['note'];
   readonly diagnostics: () => Promise<Diagnostics>;
-  /** @param seats returns none while this process is a standby */
-  follow(seats: () => readonly Seat[]): void;
+  /** @param record returns `null` while this process is a standby */
+  follow(record: () => ClusterRecord | null): void;
   stop(): void;
 }
 
@@ -39,17 +42,21 @@ export function createMonitoring(parts: {
 }): Monitoring {
   const { options, recentLog, connector, fileWatch, clock } = parts;
   const stop = new AbortController();
-  let seats = (): readonly Seat[] => [];
-  const heaps = createHeapWatch(() => seats());
+  let record = (): ClusterRecord | null => null;
+  const seats = (): readonly Seat[] => record()?.seats ?? [];
+  const heaps = createHeapWatch(seats);
   const disks = createDiskWatch({
     clock,
-    seats: () => seats(),
+    seats,
     readMetrics: async (seat, signal) => {
       const metrics = await fetchMetrics(connector.http, securestClientUrlOf(seat), signal);
       heaps.note(seat, metrics);
       return metrics;
     },
   });
+  // It sends nothing secret, and an agent's certificate may be from any CA.
+  const asStranger = createHttpTransport({ isInsecure: true });
+  const agentFiles = createAgentFilesWatch({ clock, http: asStranger, record: () => record() });
   const proxies = createProxyReports(clock);
   const openDefaults = openDefaultWarnings(options, ownUserName());
   let ofBackupDisks: readonly Finding[] = [];
@@ -63,6 +70,7 @@ export function createMonitoring(parts: {
       ...proxies.warnings(),
       ...ofBackupDisks,
       ...openDefaults,
+      ...agentFiles.warnings(),
       ...(hasLeader ? leftOverIn(options) : []),
     ],
     files: () => fileWatch?.files(),
@@ -77,7 +85,8 @@ export function createMonitoring(parts: {
       return await collectDiagnostics({ options, logLines: recentLog.list(), members, connector });
     },
     follow(current) {
-      seats = current;
+      record = current;
+      void agentFiles.run(stop.signal).finally(asStranger.close);
       void disks.run(stop.signal);
       void fileWatch?.run(stop.signal);
       void watchBackupDisks(options, clock, onBackupDisks, stop.signal);

@@ -307,7 +307,7 @@ async function serve(
       scheduler: active.current,
       forgetUninstall: afterUninstall.forget,
     });
-    monitoring.follow(() => active.current()?.snapshot().record?.seats ?? []);
+    monitoring.follow(() => active.current()?.snapshot().record ?? null);
     await state.connected(signal);
     if (ownKey !== null) await assertOwnState(ownKey, state.store, clock, signal);
     const end =

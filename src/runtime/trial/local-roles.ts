@@ -7,6 +7,7 @@ import type { Realm } from '../../local/master/access/authentication.ts';
 import type { AgentDescription } from '../../local/messages/messages.ts';
 import { authenticatorFrom, readAcls, readAgentSecret } from '../../local/processes/access-files.ts';
 import { startAgent } from '../../local/processes/agent-process.ts';
+import { openFileApi } from '../../local/processes/file-api.ts';
 import { createFixedLeader } from '../../local/processes/leadership.ts';
 import { LocalMesosError } from '../../local/processes/local-error.ts';
 import { type MasterCandidacy, startMaster } from '../../local/processes/master-process.ts';
@@ -99,6 +100,7 @@ export interface LocalAgentOptions {
   readonly zone: string | null;
   /** Whether the `volume/sandbox_path` isolator is enabled. */
   readonly sandboxPathVolumes: boolean;
+  readonly servesFiles: boolean;
   readonly workDirectory: string;
   /** The master's URL, or the ZooKeeper URL for discovering the leading master. */
   readonly master: string | ZooKeeperUrl;
@@ -142,6 +144,7 @@ export async function runLocalAgent(options: LocalAgentOptions): Promise<void> {
     http: createHttpTransport(),
     logger,
   });
+  openFileApi({ ...options, logger });
   process.on('SIGUSR1', () => agent.shutDown());
   const why = await Promise.race([firstSignal('SIGTERM', 'SIGINT'), agent.ended]);
   logger.info('agent stopped', { why });

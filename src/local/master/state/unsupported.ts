@@ -96,6 +96,11 @@ const UNSUPPORTED: readonly Unsupported[] = [
     what: 'URI schemes such as `ftp:`, `hdfs:` and `s3:`, and unpacking archives (`extract` is true by default)',
     answer: 'TASK_FAILED, REASON_CONTAINER_LAUNCH_FAILED',
   },
+  {
+    what: 'An agent’s HTTP endpoints',
+    answer:
+      '401, so no file is served. With `--serve-files`, anyone can use `/files/browse` and `/files/download` on the sandboxes and volumes of current tasks, and all else gets 501',
+  },
   { what: 'The fetcher cache', answer: 'A URI with `cache: true` is fetched for each task' },
   { what: 'TLS, addresses other than loopback', answer: 'The master or agent does not start' },
 ];
