@@ -182,10 +182,12 @@ tunnel=
 keeper=
 private_dir=
 proxy_dir=proxy
+# A node on this agent hides /dev/shm from its pods.
+make_private_dir() { mktemp -d -p /dev/shm 2>/dev/null || mktemp -d; }
 # With a token, a proxy has a key and lends it to every client. So its files and its socket are private, and stay out
 # of the sandbox, which Mesos lets people browse.
 if [ -n "${ETCD_MESOS_PROXY_TOKEN_FILE:-}" ]; then
-  private_dir=$(mktemp -d)
+  private_dir=$(make_private_dir)
   proxy_dir=$private_dir
   etcd_url=unix://$private_dir/etcd.sock
   events_url=unix://$private_dir/events.sock
@@ -204,7 +206,7 @@ if [ -n "$events_name" ]; then
 fi
 # With identity, Secrets that were stored before there was a key stay readable.
 if [ -n "$key_name" ]; then
-  encryption=${private_dir:=$(mktemp -d)}/encryption.yaml
+  encryption=${private_dir:=$(make_private_dir)}/encryption.yaml
   cat >"$encryption" <<END
 apiVersion: apiserver.config.k8s.io/v1
 kind: EncryptionConfiguration
@@ -216,7 +218,7 @@ fi
 
 # This host has no route to Services and pods, so kube-apiserver reaches them through tunnels that the nodes open.
 if command -v konnectivity-server >/dev/null; then
-  socket=${private_dir:=$(mktemp -d)}/tunnel.sock
+  socket=${private_dir:=$(make_private_dir)}/tunnel.sock
   cat >config/egress.yaml <<END
 apiVersion: apiserver.k8s.io/v1beta1
 kind: EgressSelectorConfiguration
@@ -273,7 +275,8 @@ start_components() {
 keep_first_node() {
   [ -n "${KUBE_MARATHON_URL:-}" ] && [ -n "${MARATHON_APP_ID:-}" ] || return 0
   [[ $(<config/claim.json) == *'"hasFirstNode":true'* ]] && ! kill -0 "$keeper" 2>/dev/null || return 0
-  etcd-mesos control-plane keep-node --marathon="$KUBE_MARATHON_URL" --app="$MARATHON_APP_ID" &
+  etcd-mesos control-plane keep-node --marathon="$KUBE_MARATHON_URL" --app="$MARATHON_APP_ID" \
+    --master="${ETCD_MESOS_MASTER:-}" &
   keeper=$!
 }
 

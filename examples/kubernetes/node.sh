@@ -24,10 +24,13 @@ marathon=${KUBE_MARATHON_URL:-}
 masters=${KUBE_MESOS_MASTER:-}
 servers=${KUBE_API_SERVERS:-}
 network=${KUBE_POD_NETWORK:-routes}
+hidden=${KUBE_HIDDEN_PATHS:-}
 read -ra kubelet_args <<<"${KUBE_KUBELET_ARGS:-}"
 read -ra proxy_args <<<"${KUBE_PROXY_ARGS:-}"
 identity=/var/lib/kubelet/pki/kubelet-client-current.pem
 route_mark=171
+# The source of the empty file systems that cover what pods must not see.
+cover=hidden-from-pods
 # The node's programs reach kube-apiserver at this address, wherever it runs. A restart of the kubelet would do too, but
 # it makes pods unready for a moment. A single given address, such as a load balancer's, is used as it is.
 alias=169.254.171.1
@@ -38,11 +41,11 @@ export HTTP2_READ_IDLE_TIMEOUT_SECONDS=3
 # Mesos fetches programs into the sandbox, and unpacks containerd's archive into bin/.
 PATH=$PWD:$PWD/bin:$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin
 
-# ask_master JQ_ARGUMENT... filters the state of the leading Mesos master.
+# ask_master PATH JQ_ARGUMENT... filters a page of the leading Mesos master.
 ask_master() {
   for master in ${masters//,/ }; do
     curl -fsS --noproxy '*' --max-time 10 --location --netrc-optional --netrc-file "$secrets/mesos.netrc" \
-      "${master%/}/state" | jq "$@" && return
+      "${master%/}$1" | jq "${@:2}" && return
   done
   return 1
 }
@@ -67,11 +70,66 @@ leave_if_uninstalled() {
 # Prints the agent's attributes and fault domain as a JSON object of labels. DC/OS has zones such as aws/us-east-1a.
 agent_labels() {
   # shellcheck disable=SC2016
-  ask_master -ce --arg id "$MESOS_SLAVE_ID" '.slaves[] | select(.id == $id)
+  ask_master /state -ce --arg id "$MESOS_SLAVE_ID" '.slaves[] | select(.id == $id)
     | (.attributes | with_entries(.key |= "mesos.apache.org/" + . | .value |= tostring))
       + (.domain.fault_domain // {} | with_entries(.key |= "topology.kubernetes.io/" + . | .value |= (.name | gsub("/"; "-"))))
     | with_entries(select(all((.key | sub("[^/]*/"; "")), .value;
         test("^[A-Za-z0-9]([-_.A-Za-z0-9]{0,61}[A-Za-z0-9])?$"))))'
+}
+
+# Prints the agent's further disks, which hold persistent volumes.
+agent_disks() {
+  # shellcheck disable=SC2016
+  ask_master /slaves -r --arg id "$MESOS_SLAVE_ID" '.slaves[] | select(.id == $id)
+    | (.unreserved_resources_full, .reserved_resources_full[])[].disk.source | (.mount // .path).root // empty'
+}
+
+# Prints the directories that would give etcd away: keys, sandboxes, volumes and backups.
+secret_directories() {
+  printf '%s\n' /{etc,run,var/lib}/etcd-{mesos,proxy}* /etc/kubernetes/secrets /run/credentials \
+    /{run,tmp,var/lib}/mesos /var/lib/docker /dcos/volume* "$disks"
+  tr : '\n' <<<"$hidden"
+  # The second form is that of the local Mesos.
+  [[ ${MESOS_SANDBOX:-} =~ ^(.+)/slaves/[^/]+/frameworks/ || ${MESOS_SANDBOX:-} =~ ^(.+)/sandboxes/ ]] || return 0
+  printf '%s\n' "${BASH_REMATCH[1]}"
+}
+
+# Reads directories, and prints every place at which the host has mounted them or a part of them. It adds each further
+# /proc, which leads into the tasks.
+places_of() {
+  # shellcheck disable=SC2016
+  grep '^/.' | timeout --signal=KILL 30 xargs -d '\n' realpath -m -- |
+    jq -Rnr --slurpfile table <(findmnt --json --list --output TARGET,FSROOT,FSTYPE,MAJ:MIN) '
+      def within($folder): . + "/" | startswith(($folder | rtrimstr("/")) + "/");
+      def moved($from; $to): "/" + ([$to, ltrimstr($from) | split("/")[]] - [""] | join("/"));
+      $table[0].filesystems as $mounts | [
+        ($mounts[] | select(.fstype == "proc").target | select(within("/proc") | not)),
+        (inputs as $path | ($mounts | map(select(.target as $at | $path | within($at))) | max_by(.target | length)) as $own
+          | $path, (($path | moved($own.target; $own.fsroot)) as $inner
+            | $mounts[] | select($own and .["maj:min"] == $own["maj:min"]) as { fsroot: $root, target: $at }
+            | if $inner | within($root) then $inner | moved($root; $at) elif $root | within($inner) then $at else empty end))
+      ] - ["/"] | unique[]'
+}
+
+# Keeps the node's copies of its keys and of the files in /etc up to date. A mount would miss a file that is replaced.
+copy_host_files() {
+  find -L "$secrets" -maxdepth 1 \( -name ca.crt -o -name bootstrap.pem -o -name mesos.netrc \) \
+    -exec cp --update --remove-destination --target-directory="$state" {} + &&
+    find /etc/ -maxdepth 1 \( -type f -o -type l \) ! -name 'etcd-mesos*' ! -name 'etcd-proxy*' \
+      -exec cp --archive --update --remove-destination --target-directory="$state/etc" {} +
+}
+
+# The kubelet mounts a subPath or a local volume without the mounts below it, which would lift their covers.
+wrap_mount() {
+  install -D /dev/stdin "$state/bin/mount" <<END
+#!/bin/bash
+if [[ " \$* " == *' -o bind'[\ ,]* ]]; then
+  source=\$(realpath -e -- "\${@: -2:1}") && findmnt --json --list --source $cover --output TARGET |
+    jq -e --arg folder "\${source%/}/" 'any(.filesystems[].target; startswith(\$folder)) | not' >/dev/null ||
+    { echo "\$source has a directory that is hidden from pods. Name it in a hostPath, without a subPath." >&2; exit 32; }
+fi
+PATH=\${PATH#*:} exec mount "\$@"
+END
 }
 
 # wrap_runc CGROUP. With cgroups v1, the kernel refuses a CPU limit above that of an enclosing cgroup. So a container
@@ -151,7 +209,7 @@ clean_up() {
 }
 
 missing_on_host() {
-  for program in kubelet kube-proxy containerd containerd-shim-runc-v2 ctr runc curl jq ip iptables flock unshare; do
+  for program in kubelet kube-proxy containerd containerd-shim-runc-v2 ctr runc curl jq ip iptables findmnt flock unshare; do
     command -v "$program" >/dev/null || echo "$program, in $PWD or in PATH"
   done
   for plugin in ptp host-local loopback portmap; do
@@ -170,6 +228,7 @@ outside() {
   [[ $servers, =~ ^(,|([A-Za-z0-9.-]+:[0-9]+,)+)$ ]] ||
     fail 'KUBE_API_SERVERS takes HOST:PORT, or several with commas between'
   [[ $network =~ ^(routes|plugin)$ ]] || fail "KUBE_POD_NETWORK is \"$network\", but must be routes or plugin"
+  [[ :$hidden =~ ^(:|:/[^:]+)+$ ]] || fail 'KUBE_HIDDEN_PATHS takes absolute paths, with colons between'
   for file in ca.crt bootstrap.pem; do
     grep -qsI -e '-----BEGIN' "$secrets/$file" ||
       refuse 4 "$secrets/$file is missing, unreadable or not in PEM format. make-secrets.sh writes it into node/." \
@@ -184,9 +243,10 @@ outside() {
   [ -z "$missing" ] || refuse 3 "this host cannot run a node. It lacks:"$'\n'"$missing"
   # Other network plugins call the last four.
   mapfile -t plugins < <(PATH=$folders command -v ptp host-local loopback portmap bridge bandwidth firewall tuning)
-  labels='{}'
+  labels='{}' disks=''
   if [ -n "$masters" ] && [ -n "${MESOS_SLAVE_ID:-}" ]; then
     labels=$(agent_labels) || fail "cannot read the attributes of the agent $MESOS_SLAVE_ID from $masters"
+    disks=$(agent_disks) || fail "cannot read the disks of the agent $MESOS_SLAVE_ID from $masters"
   fi
 
   mkdir -p -- "$home"
@@ -200,18 +260,58 @@ outside() {
   trap ': >"$state/stop"' TERM INT HUP
   printf '%s\n' "$labels" >"$state/labels.json"
   install -D --target-directory="$state/opt/cni/bin" "${plugins[@]}"
+  secret_directories | places_of >"$state/hidden" || fail "cannot look up the directories to hide, such as $hidden"
+  mkdir -m 755 "$state/etc"
+  copy_host_files
+  wrap_mount
   make_cgroups
   mkfifo "$state/outer"
   exec 7<>"$state/outer" 8<"$state/outer"
   unshare --pid --kill-child --mount-proc --propagation slave bash "$0" enter 7>&- &
-  # A signal interrupts `wait`.
-  while wait $! && code=0 || code=$? && kill -0 $! 2>/dev/null; do :; done
-  exit "$code"
+  while kill -0 $! 2>/dev/null; do
+    # Nothing is ever written to this pipe.
+    read -rt 1 -u 8 || copy_host_files 2>/dev/null || true
+  done
+  wait $!
 }
 
 # --- Inside the namespaces ---
 
+# A hostPath shows what the node sees. So the node covers each secret directory, and keeps only its own files in them.
+cover_directories() {
+  local covered=() directory
+  exec 5<"$PWD" 6<"$home" 4<"$state/hidden"
+  # Plain keys lie here: those of the control plane, and those that are being delivered.
+  mount -t tmpfs -o nosuid,nodev "$cover" /dev/shm
+  while read -ru 4 directory; do
+    [ -d "$directory" ] && [ ! "$directory" -ef . ] || continue
+    timeout --signal=KILL 30 mount -t tmpfs -o mode=755 "$cover" "$directory" || fail "cannot hide $directory from pods"
+    covered+=("$directory")
+  done
+  uncover "$PWD" /proc/self/fd/5
+  uncover "$home" /proc/self/fd/6
+  exec 4<&- 5<&- 6<&-
+  # The former working directory leads to the other sandboxes.
+  cd "$PWD"
+  for directory in "${covered[@]}"; do mount -o remount,bind,ro "$directory"; done
+}
+
+# uncover PATH OPEN_DIRECTORY
+uncover() { [ "$1" -ef "$2" ] || { mkdir -p -- "$1" && mount --no-canonicalize --rbind "$2" "$1"; }; }
+
+# A folder of keys that is delivered later could not be covered in a running pod. So /etc has only the folders of today.
+replace_etc() {
+  local directory
+  while read -rd '' directory; do
+    mkdir "$state$directory"
+    mount --rbind "$directory" "$state$directory"
+  done < <(find /etc/ -mindepth 1 -maxdepth 1 -type d ! -name 'etcd-mesos*' ! -name 'etcd-proxy*' -print0)
+  mount --rbind "$state/etc" /etc
+}
+
 mount_private_view() {
+  cover_directories
+  replace_etc
   mount --make-rshared /
   umount /sys/fs/cgroup/unified 2>/dev/null || true
   while IFS=: read -r controllers mount _; do
@@ -282,7 +382,7 @@ END
   # While it waits for its first certificate, the kubelet replaces kubelet.conf with one that lacks the server's name.
   kubeconfig kubelet.conf "$identity"
   kubeconfig bootstrap.conf bootstrap.pem
-  exec kubelet --config="$state/kubelet.yaml" --hostname-override="$name" --node-ip="$address" \
+  PATH=$state/bin:$PATH exec kubelet --config="$state/kubelet.yaml" --hostname-override="$name" --node-ip="$address" \
     --kubeconfig="$state/kubelet.conf" --bootstrap-kubeconfig="$state/bootstrap.conf" \
     --node-labels="$(jq -r 'to_entries | map("\(.key)=\(.value)") | join(",")' "$state/labels.json")" \
     --node-labels="${KUBE_NODE_LABELS:-}" "${kubelet_args[@]}"
@@ -385,7 +485,7 @@ put_first() {
 # Prints API_PORT TUNNEL_PORT HOST... for each control plane. Marathon names a task after the reversed ID of its app.
 listed_planes() {
   # shellcheck disable=SC2016
-  ask_master -r --arg app "$control_plane" '.slaves as $agents | .frameworks[].tasks[]
+  ask_master /state -r --arg app "$control_plane" '.slaves as $agents | .frameworks[].tasks[]
     | select(.state == "TASK_RUNNING" and .name == ($app | split("/") - [""] | reverse | join(".")))
     | .slave_id as $id | ([.discovery.ports.ports[]? | { (.name // ""): .number }] | add | select(.api)) as $ports
     | $agents[] | select(.id == $id) | (.pid | sub(".*@"; "") | sub(":[0-9]+$"; "")) as $ip
@@ -509,11 +609,11 @@ inside() {
   declare -A pids
   found='' uid='' routed='' ready='' place='' pointed='' service='' dns=${KUBE_CLUSTER_DNS:-} misses=0
   planes=$(tr , '\n' <<<"$servers" | sed -E 's/(.*):(.*)/\2 8132 \1/')
+  secrets=$state
+  mount_private_view
   # Only the outer process holds the other end of this pipe, so the node ends when that is killed.
   trap 'exit 137' USR1
   (trap '' TERM INT HUP && ! read -ru 8 && kill -USR1 1 && kill -KILL -1) &
-  mount_private_view
-  ln -s "$secrets/ca.crt" "$secrets/bootstrap.pem" "$state"
   echo 1 >/proc/sys/net/ipv4/ip_forward
   keep_running containerd
   # Since containerd 2.1.1, ctr does not wait for a socket to appear.

@@ -1,6 +1,6 @@
 import path from 'node:path';
 import { describeError } from '../../src/base/errors.ts';
-import { attachedCluster, findAgents, hostOf, listAgents } from '../../src/install/keys/agents.ts';
+import { attachedCluster, findAgents, hostOf, listAgents, patternOf } from '../../src/install/keys/agents.ts';
 import type { KeySet } from '../../src/install/keys/key-sets.ts';
 import { SHARED_USER } from '../../src/install/keys/users.ts';
 import { settingsOf } from '../../src/install/start/changes.ts';
@@ -65,7 +65,7 @@ function keySetOf(
 
 /**
  * Returns the `hostname-pattern` of a new control plane. It names enough agents to survive a dead one, and leaves the
- * others to the nodes, whose pods may read their host's files.
+ * others to the nodes. They are the first of the list, as are the scheduler's.
  */
 export async function chooseControlPlaneHosts(): Promise<string> {
   const hosts = await findHosts().catch((error: unknown) => {
@@ -76,10 +76,7 @@ export async function chooseControlPlaneHosts(): Promise<string> {
   });
   if (hosts.length <= 2) return '';
 
-  return hosts
-    .slice(0, hosts.length <= 4 ? 2 : 3)
-    .map((host) => host.replaceAll('.', '[.]'))
-    .join('|');
+  return patternOf(hosts.slice(0, hosts.length <= 4 ? 2 : 3));
 }
 
 /** An SSH address need not be a name that Marathon knows. */

@@ -3,6 +3,7 @@ import path from 'node:path';
 import { ownUserOf } from '../../src/install/keys/users.ts';
 import { serviceOf } from '../../src/install/setup/systemd.ts';
 import { settingsOf } from '../../src/install/start/changes.ts';
+import { directoriesIn } from '../../src/protocol/options/directory-options.ts';
 import { type JsonObject, merge } from '../../src/runtime/dcos/package-template.ts';
 import { type KubernetesChoice, saveKeysOf, USUAL_NAME } from './kubernetes-choice.ts';
 import { makeSecrets } from './kubernetes-inputs.ts';
@@ -99,8 +100,29 @@ export function kubernetesOptionsOf(
   const controlPlane = complete('kubernetes', 'kubernetes', merge(toEtcd, fromKeys));
 
   const { name = choice.name, 'secrets-directory': onAgents } = settingsOf(controlPlane['kubernetes']);
+  const keyFolders = [settingsOf(options)['scheduler.secrets_directory'], onAgents];
+  const secret = [
+    ...directoriesIn(setup.options),
+    // A node knows the usual folders.
+    ...keyFolders.flatMap((folder) => (!folder || folder.startsWith('/etc/etcd-mesos') ? [] : folder)),
+  ];
   return {
-    kubernetes: merge(onAgents ? { kubernetes: { user: ownUserOf(name) } } : {}, controlPlane),
-    'kubernetes-node': nodes,
+    kubernetes: hiding(
+      secret,
+      merge(onAgents ? { kubernetes: { user: ownUserOf(name) } } : {}, controlPlane),
+    ),
+    'kubernetes-node': hiding(secret, nodes),
   };
+}
+
+/** Adds to the directories that the nodes hide. A former backup location stays, because it may still have backups. */
+function hiding(directories: readonly string[], options: JsonObject): JsonObject {
+  const former = settingsOf(options)['node.hidden-paths']?.match(/[^:]+/g) ?? [];
+  const all = new Set([...former, ...directories.map(nameablePartOf).filter((one) => one !== '/')]);
+  return all.size === 0 ? options : merge(options, { node: { 'hidden-paths': [...all].join(':') } });
+}
+
+/** The option cannot hold every character, but hiding a parent does as well. */
+function nameablePartOf(directory: string): string {
+  return /[:"\\\t\n\r]/.test(directory) ? nameablePartOf(path.dirname(directory)) : directory;
 }

@@ -4,7 +4,9 @@ import { createInterface } from 'node:readline/promises';
 import * as z from 'zod';
 import { jsonOf } from '../../src/base/body.ts';
 import { lineOf } from '../../src/base/shell-quote.ts';
+import { attachedCluster, findAgents } from '../../src/install/keys/agents.ts';
 import { readSchedulerKeys } from '../../src/install/keys/key-sets.ts';
+import { awaitsAgents, chooseSchedulerAgents } from '../../src/install/keys/scheduler-agents.ts';
 import { DEFAULT_DATA_SIZE, type Facts } from '../../src/install/setup/choices.ts';
 import { assertFitsPackage, DCOS_FILE, packageOptionsOf } from '../../src/install/setup/dcos.ts';
 import { assertUnused, createDirectory } from '../../src/install/setup/new-directory.ts';
@@ -15,6 +17,7 @@ import { wantedBy } from '../../src/install/start/observe.ts';
 import { isBucket } from '../../src/protocol/options/directory-options.ts';
 import { givenOptions } from '../../src/protocol/options/option-sources.ts';
 import { type JsonObject, merge } from '../../src/runtime/dcos/package-template.ts';
+import { KEY_LABEL } from '../../src/runtime/http/marathon.ts';
 import { checkOptions } from './check-options.ts';
 import { type Dcos, hasSecretStore } from './run-dcos.ts';
 
@@ -46,7 +49,18 @@ export async function openSite(request: SiteRequest, dcos: Dcos | null): Promise
       `${directory} has another backup location. Leave out --archive, or edit its options.json.`,
     );
   if (dcos !== null) assertFitsCluster(site, dcos);
-  return site;
+
+  // Without --publish, nothing has shown that the attached cluster is the one that has the service.
+  if (site.usesStore || (dcos === null && !(await awaitsAgents(directory)))) return site;
+  await chooseAgents(site.setup);
+  return await readSite(directory);
+}
+
+/** The package must name the scheduler's agents. If they cannot be listed, the delivery says why. */
+async function chooseAgents(setup: Setup): Promise<void> {
+  const cluster = await attachedCluster().catch(() => null);
+  const agents = await findAgents(cluster).catch(() => []);
+  if (agents.length > 0) await chooseSchedulerAgents(setup, agents, cluster);
 }
 
 async function readSite(directory: string): Promise<Site> {
@@ -118,7 +132,7 @@ function assertFitsCluster({ setup, options, usesStore }: Site, dcos: Dcos): voi
     );
 
   const { frameworkName } = setup.options;
-  const installed = installedApp(dcos, frameworkName)?.labels['ETCD_MESOS_ORDER_KEY'];
+  const installed = installedApp(dcos, frameworkName)?.labels[KEY_LABEL];
   if (installed === undefined || installed === settingsOf(options)['scheduler.order_key_fingerprint']) return;
   throw new Error(
     `The installed service ${frameworkName} has another order key than ${setup.directory}. Name its directory with --config.`,

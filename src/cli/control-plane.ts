@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { printable } from '../base/printable-text.ts';
 import { createUndoClient } from '../etcd/undo-client.ts';
 import { createHttpTransport } from '../runtime/http/http-transport.ts';
+import { readAgentRoom } from '../runtime/kubernetes/agent-room.ts';
 import { readClusterKeys } from '../runtime/kubernetes/cluster-keys.ts';
 import { NodeKeeper } from '../runtime/kubernetes/node-keeper.ts';
 import { claimPrefix } from '../runtime/kubernetes/prefix-claim.ts';
@@ -14,6 +15,12 @@ interface ClaimFlags {
   readonly secrets: string;
   readonly encryptionKeyName?: string;
   readonly takeOver?: string;
+}
+
+interface KeeperFlags {
+  readonly marathon: string;
+  readonly app: string;
+  readonly master?: string;
 }
 
 /** Registers the steps of `control-plane.sh` that a shell cannot take. */
@@ -32,6 +39,7 @@ export function register(command: Command): void {
     .description('Keep the Marathon app of the first node for as long as the control plane is installed')
     .requiredOption('--marathon <url>', 'Marathon’s address')
     .requiredOption('--app <id>', 'The ID of the control plane’s app')
+    .option('--master <urls>', 'The Mesos masters, which know where the node has room')
     .action(keepNode);
 }
 
@@ -43,16 +51,18 @@ async function claim({ endpoint, prefix, secrets, encryptionKeyName, takeOver }:
   printLine(JSON.stringify(await claiming.finally(client.close)));
 }
 
-async function keepNode(flags: { readonly marathon: string; readonly app: string }): Promise<void> {
+async function keepNode(flags: KeeperFlags): Promise<void> {
   const stop = new AbortController();
   for (const name of ['SIGTERM', 'SIGINT'] as const) process.on(name, () => stop.abort());
 
   const transport = createHttpTransport();
+  const clock = createSystemClock();
   const keeper = new NodeKeeper({
     marathonUrl: flags.marathon,
     appId: flags.app.replace(/^\/?/, '/'),
     transport,
-    clock: createSystemClock(),
+    clock,
+    readAgents: () => readAgentRoom(flags.master ?? '', { transport, clock }),
     say: (line) => void process.stderr.write(`control-plane: ${printable(line)}\n`),
   });
   await keeper.run(stop.signal).finally(() => transport.close());

@@ -26,7 +26,9 @@ import { coreDnsImage, imageIn, onHost } from './pod-trial.ts';
 /* An operator's clone and `dcos`, with an empty DC/OS behind them. It needs a private machine, whose /etc all agents share. */
 
 const ROOT = join(import.meta.dirname, '../..');
-const NODE_HOST = 'node-1';
+export const NODE_HOST = 'node-1';
+/** The index of an agent that is not running. */
+export const LATER_AGENT = 3;
 
 export interface DcosShell {
   readonly dcos: TestDcos;
@@ -45,12 +47,11 @@ const isNode = ({ env }: KubernetesApp): boolean => 'KUBE_NODE_DIR' in env;
 export async function openDcosShell(context: TestContext, variant: Variant): Promise<DcosShell> {
   // The apps' users must reach their sandboxes.
   chmodSync(tmpdir(), 0o755);
-  const agents = [
-    ...agentNames(3).map((hostname) => ({ ...AGENT, hostname, servesFiles: variant === 'open' })),
-    // Its disk is too small for etcd.
-    { ...AGENT, hostname: NODE_HOST, diskMb: 100 },
-  ];
+  // The node shares its agent with a member.
+  const hostnames = [...agentNames(2), NODE_HOST, 'later'];
+  const agents = hostnames.map((hostname) => ({ ...AGENT, hostname, servesFiles: variant === 'open' }));
   const dcos = await startTestDcos(context, agents, { variant, switchesUser: true });
+  await dcos.mesos.shutDownAgent(LATER_AGENT);
 
   const [home, archive] = [join(dcos.directory, 'home'), join(dcos.directory, 'archive')];
   mkdirSync(archive);
@@ -140,7 +141,7 @@ async function attachDcos(context: TestContext, dcos: TestDcos, attachment: Atta
 async function keepKubernetes(context: TestContext, dcos: TestDcos, { variant, home, PATH }: Attachment) {
   const apps = keepApps(context, {
     hasSecrets: variant === 'enterprise',
-    hosts: (app: KubernetesApp) => (isNode(app) ? [NODE_HOST] : agentNames(3)),
+    hosts: (app: KubernetesApp) => (isNode(app) ? [NODE_HOST] : agentNames(2)),
     launch: (app, host) =>
       marathon.launch(onTestAgents(app, dcos, marathon, home), host, { isolated: isNode(app) }),
     passes: async (url, { host }) => (await onHost(host, 'curl', '-ksm5', '--noproxy', '*', url)) === 'ok',

@@ -93,6 +93,7 @@ test.for([
   [{ KUBE_MESOS_MASTER: 'zk://master.example:2181/mesos' }, 'not a zk:// address'],
   [{ KUBE_API_SERVERS: 'https://api.example' }, 'takes HOST:PORT'],
   [{ KUBE_API_SERVERS: 'api.example:6443', KUBE_POD_NETWORK: 'flannel' }, 'must be routes or plugin'],
+  [{ KUBE_API_SERVERS: 'api.example:6443', KUBE_HIDDEN_PATHS: '/a:b' }, 'takes absolute paths'],
 ] as const)('with %j, node.sh says: %s', ([variables, message], context) => {
   skipWithout(context, 'bash');
   const options = { cwd: temporaryDirectory(context), env: { PATH: '/usr/bin:/bin', ...variables } };

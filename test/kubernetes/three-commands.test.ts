@@ -7,7 +7,8 @@ import { type PublishedView, publishedViewSchema } from '../../src/protocol/api/
 import { expectNoKeyServed } from '../agent-files.ts';
 import { lacksZooKeeper, skipUnless } from '../needs.ts';
 import { until } from '../wait.ts';
-import { type DcosShell, openDcosShell } from './dcos-shell.ts';
+import { type DcosShell, LATER_AGENT, openDcosShell } from './dcos-shell.ts';
+import { expectHiddenFromPods } from './host-paths.ts';
 import { runInPrivateMachine, STEP_MS_MAX } from './pod-trial.ts';
 
 const PUBLISH =
@@ -40,14 +41,24 @@ test('three commands give a closed, backed-up etcd and a running pod on open sou
   });
   expect(view.endpoints.client.join()).toMatch(/^(https:[^,]+,?){3}$/);
 
+  await expectHiddenFromPods(shell);
   await expectClosedToNeighbour(shell, view);
   await expectNoKeyServed(dcos.mesos, view);
   expect(view.safety?.codes).toContain('agent-files-open');
   await type('dcos etcd backup now');
 
   const host = view.members[0]?.hostname;
-  await dcos.mesos.killHost(dcos.mesos.agents.findIndex(({ hostname }) => hostname === host));
+  const lost = dcos.mesos.agents.findIndex(({ hostname }) => hostname === host);
+  await dcos.mesos.killHost(lost);
   expect(await type('dcos etcd drill run lose-majority')).toContain('lose-majority: passed');
+
+  // Nothing is delivered to the new agent.
+  await dcos.mesos.rebuildAgent(LATER_AGENT);
+  await dcos.mesos.markGone(lost);
+  await until('a member on the new agent', STEP_MS_MAX, async () => {
+    const { health, members } = publishedViewSchema.parse(JSON.parse(await type('dcos etcd status --json')));
+    return health.state === 'healthy' && members.some(({ hostname }) => hostname === 'later');
+  });
 });
 
 /** `nobody` is the user of most services on DC/OS. */

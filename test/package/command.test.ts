@@ -172,6 +172,26 @@ describe.skipIf(lacks('openssl'))('--publish --kubernetes', () => {
     ]);
   });
 
+  test('limits the package to the four agents with the scheduler’s keys, and hides its backups from pods', async (context) => {
+    const { at, run, read } = await attach(context, 'open');
+    vi.stubEnv('AGENTS', 'a b c d e');
+
+    const { options } = await openSite(
+      { directory: at('etcd'), archive: '/mnt/archive', client: 'kubernetes' },
+      null,
+    );
+    expect(options).toMatchObject({ scheduler: { hostname_pattern: 'a|b|c|d' } });
+
+    writeFileSync(
+      at('etcd/options.json'),
+      read('etcd/options.json').replace('"/mnt/archive"', '"/mnt/archive", "archive-copy": "/far/a:b/c"'),
+    );
+    await run();
+    expect(read('delivered').match(/^\S+(?=.* order-key.pem)/gm)).toEqual(['a', 'b', 'c', 'd']);
+    for (const name of ['kubernetes', 'kubernetes-node'])
+      expect(JSON.parse(read(`secrets/${name}.json`)).node['hidden-paths']).toBe('/mnt/archive:/far');
+  });
+
   test('a new agent needs no place in a pattern, but a site without any has failed', async (context) => {
     const { at, run, read } = await attach(context, 'open');
     await run();

@@ -18,6 +18,7 @@ const DEPLOYMENT_MS_MAX = 240_000;
 export interface App {
   readonly id: string;
   readonly secrets?: object;
+  readonly labels?: Readonly<Record<string, string>>;
   readonly instances: number;
   readonly constraints: readonly (readonly string[])[];
   readonly upgradeStrategy: { readonly minimumHealthCapacity: number; readonly maximumOverCapacity: number };
@@ -57,7 +58,7 @@ export interface MarathonApps<A, T> {
   running(id: string): readonly T[];
   /** Ends the app's tasks. What they have launched in Mesos, and what they have stored, remains. */
   remove(id: string): Promise<void>;
-  /** The answer to `GET /v2/apps`, `GET /v2/apps/ID` or `GET /v2/apps/ID/tasks`, or `null` for a 404. */
+  /** The answer to `GET /v2/apps[?label=NAME]`, `GET /v2/apps/ID` or `GET /v2/apps/ID/tasks`, or `null` for a 404. */
   readonly answer: (path: string) => object | null;
 }
 
@@ -268,8 +269,12 @@ export function keepApps<A extends App, T extends Task>(
       });
     },
     answer: (path) => {
-      if (path === '/v2/apps')
-        return { apps: [...apps.values()].map(({ app }) => ({ ...app, id: absolute(app.id) })) };
+      const [isList, label] = /^\/v2\/apps(?:\?label=(\w+))?$/.exec(path) ?? [];
+      if (isList) {
+        const listed = [...apps.values()].filter(({ app }) => !label || label in (app.labels ?? {}));
+        return { apps: listed.map(({ app }) => ({ ...app, id: absolute(app.id) })) };
+      }
+
       const [, id = '', part] = /^\/v2\/apps(\/.*?)(\/tasks)?(\?.*)?$/.exec(path) ?? [];
       const app = apps.get(id)?.shown();
       if (app === undefined) return null;

@@ -7,7 +7,7 @@ import { jsonText, SetupError } from '../setup/setup.ts';
 import { say } from '../start/programs.ts';
 import { removeStep, writeStep } from '../start/steps.ts';
 import { deliveryScriptOf, handOverScriptOf, packCommandOf, SHARED_NOTE } from './agent-scripts.ts';
-import { hostOf, runOnAgent } from './agents.ts';
+import { answersOverSsh, hostOf, runOnAgent } from './agents.ts';
 import type { AgentKeys } from './key-sets.ts';
 
 /* Brings one app's keys to its agents, and later takes them from their former owner. */
@@ -54,11 +54,10 @@ export async function deliverToAgents(set: AgentKeys, delivery: Delivery): Promi
 /** Call it only once the app runs as the keys' new user. An agent that fails stays due, and holds nothing else up. */
 export async function handOver(directory: string, set: AgentKeys): Promise<void> {
   const job = { script: handOverScriptOf(set), timeoutMs: HAND_OVER_MS_MAX };
-  const probe = { script: [':'], timeoutMs: DELIVERY_MS_MAX };
 
   const failed: string[] = [];
   for (const agent of await dueAgentsOf(directory, set)) {
-    const isDone = (await runOnAgent(agent, probe)) !== null && (await runOnAgent(agent, job)) !== null;
+    const isDone = (await answersOverSsh(agent)) && (await runOnAgent(agent, job)) !== null;
     if (!isDone) failed.push(agent);
   }
 

@@ -25,7 +25,9 @@ export function packCommandOf({ from, files }: AgentKeys): string {
 
 export function deliveryScriptOf(set: AgentKeys): readonly string[] {
   return [
-    'set -e; draft=$(mktemp -d); trap "rm -r $draft" EXIT; cd "$draft"; tar -xf -',
+    // A node on this agent hides /dev/shm from its pods.
+    'set -e; draft=$(mktemp -d -p /dev/shm 2>/dev/null || mktemp -d); trap "rm -r $draft" EXIT',
+    'cd "$draft"; tar -xf -',
     `echo ${quote(set.service)} >${SERVICE_NAME_FILE}; user=${quote(set.user)}; ${AS_ROOT}`,
     ...refuseOtherKeys(set),
     'id "$user" >/dev/null 2>&1 ||',

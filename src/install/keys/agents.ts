@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
+import { MINUTE_MS } from '../../base/duration.ts';
 import { hasCode } from '../../base/errors.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { askDcos, type DcosCluster, notLoggedIn } from '../../runtime/http/admin-router.ts';
@@ -12,15 +13,17 @@ import { say } from '../start/programs.ts';
 
 export const NAME_AGENTS = 'To choose the agents, set AGENTS to their SSH addresses.';
 
-const agentsSchema = z.object({
-  slaves: z.array(
-    z.object({
-      hostname: z.string(),
-      active: z.boolean().default(true),
-      attributes: z.record(z.string(), z.unknown()).default({}),
-    }),
-  ),
+const nameSchema = z.object({ name: z.string() });
+const agentSchema = z.object({
+  hostname: z.string(),
+  active: z.boolean().default(true),
+  attributes: z.record(z.string(), z.unknown()).default({}),
+  domain: z
+    .object({ fault_domain: z.object({ region: nameSchema, zone: nameSchema }).optional() })
+    .optional(),
 });
+type Agent = z.infer<typeof agentSchema>;
+const agentsSchema = z.object({ slaves: z.array(agentSchema) });
 
 /** Returns `null` if `dcos` does not show its settings. */
 export async function attachedCluster(): Promise<DcosCluster | null> {
@@ -36,7 +39,7 @@ export async function findAgents(cluster: DcosCluster | null): Promise<readonly 
   return cluster === null ? [] : await listAgents(cluster);
 }
 
-/** Public agents get no keys. */
+/** Public agents get no keys. The first few of the list survive the loss of a zone. */
 export async function listAgents(cluster: DcosCluster): Promise<readonly string[]> {
   const unlisted = (why: string): SetupError =>
     new SetupError('step-failed', `DC/OS does not list its agents: ${why}`, { hint: NAME_AGENTS });
@@ -48,11 +51,28 @@ export async function listAgents(cluster: DcosCluster): Promise<readonly string[
   if (data === undefined) throw unlisted(`status ${status}: ${responseExcerpt(text)}`);
 
   const usable = data.slaves.filter(({ active, attributes }) => active && attributes['public_ip'] !== 'true');
-  return [...new Set(usable.map(({ hostname }) => hostname))].toSorted();
+  const sorted = usable.toSorted((a, b) => (a.hostname < b.hostname ? -1 : 1));
+  // Marathon keeps to the masters' region, which is taken to be the largest.
+  const regions = [...Map.groupBy(sorted, ({ domain }) => domain?.fault_domain?.region.name).values()];
+  const ordered = regions.toSorted((a, b) => b.length - a.length).flatMap(takingTurnsByZone);
+  return [...new Set(ordered.map(({ hostname }) => hostname))];
+}
+
+function takingTurnsByZone(agents: readonly Agent[]): readonly Agent[] {
+  const zones = [...Map.groupBy(agents, ({ domain }) => domain?.fault_domain?.zone.name).values()];
+  return agents.flatMap((_, turn) => zones.flatMap((zone) => zone[turn] ?? []));
 }
 
 /** The host name in an SSH address. */
 export const hostOf = (agent: string): string => agent.slice(agent.lastIndexOf('@') + 1);
+
+/** Marathon's pattern for exactly these agents. */
+export const patternOf = (agents: readonly string[]): string =>
+  agents.map((agent) => hostOf(agent).replaceAll('.', '[.]')).join('|');
+
+export async function answersOverSsh(agent: string): Promise<boolean> {
+  return (await runOnAgent(agent, { script: [':'], timeoutMs: MINUTE_MS })) !== null;
+}
 
 export interface AgentJob {
   readonly script: readonly string[];

@@ -14,6 +14,7 @@ import { writeStep } from '../start/steps.ts';
 import { agentsFor, type Delivery, deliverToAgents, dueAgentsOf, handOver } from './agent-delivery.ts';
 import { attachedCluster, findAgents, NAME_AGENTS } from './agents.ts';
 import { type AgentKeys, isForAgents, type KeySet, readKeySets, readSchedulerKeys } from './key-sets.ts';
+import { chooseSchedulerAgents } from './scheduler-agents.ts';
 
 export interface DeliveryRequest extends Pick<Delivery, 'timeoutMs'> {
   /** SSH addresses. Without any, the agents are looked up. */
@@ -32,19 +33,23 @@ export async function deliverKeys(name: string, request: DeliveryRequest = {}): 
   }
   assertComplete(setup);
 
-  const scheduler = await readSchedulerKeys(setup);
-  const sets = [scheduler.set, ...(await readKeySets(directory))];
+  const others = await readKeySets(directory);
+  const sets = [(await readSchedulerKeys(setup)).set, ...others];
   for (const set of sets.filter((one) => !isForAgents(one))) await storeKeys(set);
-
-  const forAgents = sets.filter(isForAgents);
-  if (forAgents.length === 0) return;
+  if (!sets.some(isForAgents)) return;
 
   const cluster = platform === 'dcos' ? await attachedCluster() : null;
   const agents = request.agents?.length ? request.agents : await findAgents(cluster);
   if (agents.length === 0) throw new SetupError('step-failed', 'no agent is known', { hint: NAME_AGENTS });
+  await chooseSchedulerAgents(setup, agents, cluster);
+
+  const scheduler = await readSchedulerKeys(setup);
+  const forAgents = [scheduler.set, ...others].filter(isForAgents);
   await deliverSets(forAgents, { ...request, directory, agents });
   // Arguments name only some agents, such as a new one.
   if (!request.agents?.length) for (const set of forAgents) checkPlaces(set, agents);
+  else if (isForAgents(scheduler.set) && agentsFor(scheduler.set, agents).length === 0)
+    say(`The scheduler’s keys are only for the agents named ${scheduler.set.hostPattern}.`);
 
   // The scheduler may change its user only now that the agents have that user.
   if (scheduler.withOwnUser !== null) {
@@ -82,7 +87,7 @@ function checkPlaces(set: AgentKeys, agents: readonly string[]): void {
   if (matching.length >= Math.min(2, agents.length)) return;
 
   const limit = `${set.app} may run only on agents named ${set.hostPattern}`;
-  const remedy = `Change the host name pattern among its options in ${set.from}, and publish again.`;
+  const remedy = `Change the host name pattern among its options in ${set.from}, and repeat your command.`;
   if (matching.length === 0)
     throw new SetupError('check-failed', `${limit}, so none has got its keys`, { hint: remedy });
 

@@ -11,7 +11,7 @@ export async function deliveryLines(setup: Setup): Promise<readonly string[]> {
 
   return [
     `Deliver the keys to the agents: ${deliverCommand(setup.directory)}`,
-    'To do the same by hand, set AGENTS to their SSH addresses, and run:',
+    'To do the same by hand, limit the scheduler to four agents (docs/keys.md), set AGENTS to their SSH addresses, and run:',
     '  failed=',
     `  for agent in \${AGENTS:?}; do`,
     ...`    ${commandOf(set)} || failed="$failed $agent"`.split('\n'),

@@ -5,6 +5,7 @@ import { MARATHON_FILE } from '../../protocol/marathon-file.ts';
 import { directoriesIn, type Values } from '../../protocol/options/directory-options.ts';
 import { isProgramOption } from '../../protocol/options/option-groups.ts';
 import { optionSpec } from '../../protocol/options/options.ts';
+import { constraintsSchema, hostPatternIn, isHostRule } from '../../runtime/http/marathon.ts';
 import { readJson } from '../../runtime/scheduler/config-file.ts';
 import { DCOS_FILE, secretOf } from '../setup/dcos.ts';
 import { agentFolderOf, marathonAppOf, partOf } from '../setup/marathon.ts';
@@ -44,11 +45,18 @@ export type AgentKeys = KeySet & { readonly onAgents: string };
 
 export const isForAgents = (set: KeySet): set is AgentKeys => set.onAgents !== null;
 
-/** The scheduler's keys, and what the directory says of its user. */
+/** The new content of the file that defines the scheduler's app. */
+interface Edit {
+  readonly file: string;
+  readonly values: Values;
+}
+
+/** The scheduler's keys, and what the directory says of its user and its agents. */
 export interface SchedulerKeys {
   readonly set: KeySet;
   /** Set while the directory runs the scheduler as the shared user. It is the edit that ends this. */
-  readonly withOwnUser: { readonly file: string; readonly values: Values } | null;
+  readonly withOwnUser: Edit | null;
+  readonly withHostPattern: (pattern: string) => Edit;
 }
 
 export async function readSchedulerKeys(setup: Setup): Promise<SchedulerKeys> {
@@ -56,7 +64,8 @@ export async function readSchedulerKeys(setup: Setup): Promise<SchedulerKeys> {
   const isDcos = platformOf(directory) === 'dcos';
   const file = path.join(directory, isDcos ? DCOS_FILE : MARATHON_FILE);
   const stored = await readGenerated(file);
-  const { app, user, withUser, ...placement } = isDcos ? packageOf(setup, stored) : appOf(setup, stored);
+  const definition = isDcos ? packageOf(setup, stored) : appOf(setup, stored);
+  const { app, user, withUser, withPattern, ...placement } = definition;
 
   const isShared = user === SHARED_USER && placement.onAgents !== null;
   const programs = ownFileKeysOf(setup)
@@ -76,11 +85,16 @@ export async function readSchedulerKeys(setup: Setup): Promise<SchedulerKeys> {
     identity: files['orderKeyFile'],
     places: directoriesIn(options),
   };
-  return { set, withOwnUser: isShared ? { file, values: withUser(set.user) } : null };
+  return {
+    set,
+    withOwnUser: isShared ? { file, values: withUser(set.user) } : null,
+    withHostPattern: (pattern) => ({ file, values: withPattern(pattern) }),
+  };
 }
 
 interface Definition extends Pick<KeySet, 'app' | 'user' | 'onAgents' | 'hostPattern'> {
   withUser(user: string): Values;
+  withPattern(pattern: string): Values;
 }
 
 function packageOf({ options }: Setup, stored: Values): Definition {
@@ -92,17 +106,21 @@ function packageOf({ options }: Setup, stored: Values): Definition {
     onAgents: settings['secrets_directory'] || null,
     hostPattern: settings['hostname_pattern'] ?? '',
     withUser: (user) => ({ ...stored, scheduler: { ...scheduler, user } }),
+    withPattern: (pattern) => ({ ...stored, scheduler: { ...scheduler, hostname_pattern: pattern } }),
   };
 }
 
 function appOf(setup: Setup, stored: Values): Definition {
   const app = marathonAppOf(setup, stored);
+  const constraints = constraintsSchema.catch([]).parse(app['constraints']);
+  const others = constraints.filter((constraint) => !isHostRule(constraint));
   return {
     app: String(app['id']),
     user: String(app['user'] ?? 'root'),
     onAgents: agentFolderOf(setup),
-    hostPattern: '',
+    hostPattern: hostPatternIn(constraints),
     withUser: (user) => ({ ...stored, user }),
+    withPattern: (pattern) => ({ ...stored, constraints: [...others, ['hostname', 'LIKE', pattern]] }),
   };
 }
 

@@ -31,6 +31,7 @@ import { readSecretText } from '../../runtime/machine/secret-file.ts';
 import { unlessAbsent } from '../../runtime/machine/unless-absent.ts';
 import { listenUrlOf } from '../../runtime/proxy/client-listeners.ts';
 import type { Adoption } from '../adopt/adoption.ts';
+import { FIRST_CHOICE } from '../keys/scheduler-agents.ts';
 import { ownUserOf } from '../keys/users.ts';
 import { ADOPTION_FILE } from './adoption-note.ts';
 import { type Facts, withChoices } from './choices.ts';
@@ -104,6 +105,7 @@ export async function createDirectory(
     );
     const setup = await readSetup(draft);
     await write({ ...(await schedulerFiles(setup, request)), ...(await proxyFiles(setup, request)) });
+    if (['marathon', 'dcos'].includes(request.runWith) && !request.adoption) await write(FIRST_CHOICE);
     await check(setup);
     for (const folder of [PROXY_FOLDER, '.']) await syncDirectory(path.join(draft, folder));
     await rename(draft, directory);

@@ -7,7 +7,7 @@ import { MARATHON_FILE } from '../../protocol/marathon-file.ts';
 import { isValues, type Values } from '../../protocol/options/directory-options.ts';
 import { givenOptions } from '../../protocol/options/option-sources.ts';
 import { FINGERPRINT_VARIABLE } from '../../protocol/options/package-app.ts';
-import { appSchema, appsSchema } from '../../runtime/http/marathon.ts';
+import { appSchema, appsSchema, KEY_LABEL } from '../../runtime/http/marathon.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
 import { inspectAgentKeys } from '../keys/start-keys.ts';
 import { schedulerUrlOf } from '../setup/command-defaults.ts';
@@ -26,8 +26,6 @@ import { apply, writeStep } from './steps.ts';
 import { tryMasterFromAfar } from './try-changes.ts';
 import { findTwin } from './twin-app.ts';
 import type { Waiter } from './waiting.ts';
-
-const KEY_LABEL = 'ETCD_MESOS_ORDER_KEY';
 
 const curlLineOf = (...words: readonly string[]): string => lineOf(['curl', '--netrc-optional', ...words]);
 

@@ -55,6 +55,18 @@ export const appSchema = z.object({
 });
 export type MarathonApp = z.infer<typeof appSchema>['app'];
 
+/** The label of a scheduler's app that holds the fingerprint of its order key. */
+export const KEY_LABEL = 'ETCD_MESOS_ORDER_KEY';
+
+export const constraintsSchema = z.array(z.array(z.string()));
+
+export const isHostRule = ([field, operator]: readonly string[]): boolean =>
+  field === 'hostname' && operator === 'LIKE';
+
+/** Returns the pattern of the agents that may run an app. An empty one stands for all. */
+export const hostPatternIn = (constraints: readonly (readonly string[])[]): string =>
+  constraints.find(isHostRule)?.[2] ?? '';
+
 export const appsSchema = z.object({
   apps: z.array(appSchema.shape.app.pick({ env: true, instances: true }).extend({ id: z.string() })),
 });

@@ -1,8 +1,10 @@
+import * as z from 'zod';
 import { jsonOf, readBody } from '../../base/body.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, HttpRequest, HttpTransport } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
-import { MarathonError } from '../http/marathon.ts';
+import { constraintsSchema, hostPatternIn, KEY_LABEL, MarathonError } from '../http/marathon.ts';
+import type { AgentRoom } from './agent-room.ts';
 import {
   DEFINITION_VARIABLE,
   firstNodeIdOf,
@@ -16,6 +18,12 @@ import { nextNodeApp } from './node-search.ts';
 const PAUSE_MS = 2_000;
 const TIMEOUT_MS = 4_000;
 const ANSWER_BYTES_MAX = 2 ** 22;
+/** The list of a large cluster's agents costs its master some work. */
+const AGENTS_KEPT_MS = 20_000;
+
+const schedulersSchema = z.object({
+  apps: z.array(z.object({ constraints: constraintsSchema.default([]) })),
+});
 
 export interface KeeperOptions {
   readonly marathonUrl: string;
@@ -23,6 +31,7 @@ export interface KeeperOptions {
   readonly appId: string;
   readonly transport: HttpTransport;
   readonly clock: Clock;
+  readonly readAgents: () => Promise<readonly AgentRoom[]>;
   readonly say: (line: string) => void;
 }
 
@@ -31,6 +40,7 @@ export class NodeKeeper {
   readonly #options: KeeperOptions;
   readonly #nodeId: string;
   #unplaced: { readonly version: string; readonly sinceMs: number } | null = null;
+  #agents: { readonly room: readonly AgentRoom[] | null; readonly atMs: number } | null = null;
   #lastProblem = '';
 
   constructor(options: KeeperOptions) {
@@ -75,7 +85,11 @@ export class NodeKeeper {
     if (controlPlane === null) throw new MarathonError('no-app', `Marathon has no app named ${appId}`);
     if (!isWanted) return;
 
-    const app = nextNodeApp(definition, controlPlane, node, this.#measureUnplaced(node));
+    const app = await nextNodeApp(definition, controlPlane, node, {
+      unplacedMs: this.#measureUnplaced(node),
+      schedulerHosts: await this.#readSchedulerHosts(),
+      readAgents: () => this.#readAgents(),
+    });
     if (app === null) return;
     await this.#send('PUT', `${this.#nodeId}?force=true&partialUpdate=false`, JSON.stringify(app));
     say(`asked Marathon to place the app ${this.#nodeId}`);
@@ -90,12 +104,31 @@ export class NodeKeeper {
     return nowMs - (this.#unplaced?.sinceMs ?? nowMs);
   }
 
+  async #readAgents(): Promise<readonly AgentRoom[] | null> {
+    const { clock, readAgents } = this.#options;
+    const atMs = clock.monotonicMs();
+    if (this.#agents === null || atMs - this.#agents.atMs >= AGENTS_KEPT_MS)
+      this.#agents = { room: await readAgents().catch(() => null), atMs };
+
+    return this.#agents.room;
+  }
+
+  /** Those of other clusters count too. */
+  async #readSchedulerHosts(): Promise<readonly string[]> {
+    const { apps = [] } = (await this.#get(`?label=${KEY_LABEL}`, schedulersSchema)) ?? {};
+    return apps.map(({ constraints }) => hostPatternIn(constraints));
+  }
+
   async #read(id: string): Promise<ShownApp | null> {
-    const text = await this.#send('GET', id);
+    return (await this.#get(id, shownAppSchema))?.app ?? null;
+  }
+
+  async #get<T>(target: string, schema: z.ZodType<T>): Promise<T | null> {
+    const text = await this.#send('GET', target);
     if (text === null) return null;
 
-    const { data } = shownAppSchema.safeParse(jsonOf(text));
-    if (data !== undefined) return data.app;
+    const { data } = schema.safeParse(jsonOf(text));
+    if (data !== undefined) return data;
     throw new MarathonError('unexpected-response', `Marathon’s answer is no app: ${responseExcerpt(text)}`);
   }
 

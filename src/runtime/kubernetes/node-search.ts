@@ -1,6 +1,8 @@
 import { hash } from 'node:crypto';
 import * as z from 'zod';
 import { exitStatusIn } from '../../protocol/task-exit.ts';
+import { constraintsSchema, hostPatternIn, isRunning } from '../http/marathon.ts';
+import type { AgentRoom } from './agent-room.ts';
 import {
   currentFailureOf,
   HOSTS_VARIABLE,
@@ -14,71 +16,116 @@ import {
 
 /*
  * Finds an agent for the first node. Marathon has no preferences, and would restart the node for ever on an agent that
- * lacks containerd. So the app's constraint changes, but only while the node has no task.
+ * lacks containerd. So the app's constraint changes, but only while the node runs nowhere.
  */
 
 /** Longer than Marathon's greatest delay between two starts, so that a node that crashes does not count as unplaced. */
 export const UNPLACED_MS = 40_000;
 /** After this time without any place, the agents that have refused get another try. */
 export const RETRY_MS = 120_000;
+/** Marathon has some reason of its own if it leaves an agent with room unused for so long, such as a port. */
+export const UNUSED_ROOM_MS = 600_000;
 const REFUSALS_MAX = 100;
 
-const definitionSchema = z.looseObject({ constraints: z.array(z.array(z.string())) });
+const definitionSchema = z.looseObject({ constraints: constraintsSchema });
+
+export interface Surroundings {
+  /** How long this version of the node's app has been without a task. */
+  readonly unplacedMs: number;
+  /** For each scheduler of an etcd, the pattern of the agents that have its keys. An empty one stands for all. */
+  readonly schedulerHosts: readonly string[];
+  /** Resolves with `null` if the master does not tell. */
+  readonly readAgents: () => Promise<readonly AgentRoom[] | null>;
+}
+
+/** Where the node may run, and which hosts it keeps off, in the order in which that is given up. */
+interface Wishes {
+  readonly allowed: string;
+  readonly avoided: readonly string[];
+}
 
 /**
  * Returns the app that Marathon should get, or `null` if it has the right one.
  * @param definition the node's app, as the control plane's package has rendered it
- * @param unplacedMs how long this version of the node's app has been without a task
  */
-export function nextNodeApp(
+export async function nextNodeApp(
   definition: string,
   controlPlane: ShownApp,
   node: ShownApp | null,
-  unplacedMs: number,
-): object | null {
-  const wishes = wishesOf(controlPlane);
-  const allowed = z.string().catch('').parse(controlPlane.env[HOSTS_VARIABLE]);
+  surroundings: Surroundings,
+): Promise<object | null> {
+  const wishes = wishesOf(controlPlane, surroundings);
+  const { allowed } = wishes;
   const digest = hash('sha256', `${definition} ${allowed}`).slice(0, 16);
 
   const first: Search = { definition: digest, concessions: 0, refusals: [] };
   const current = node && searchOf(node);
   const isCurrent = node !== null && current?.definition === first.definition;
-  const search = isCurrent ? nextSearch(current, node, wishes.length, unplacedMs) : first;
+  const search = isCurrent ? await nextSearch(current, node, wishes, surroundings) : first;
   if (search === null) return null;
 
-  const refusing = search.refusals.filter(({ isAvoided }) => isAvoided).map(({ host }) => patternOf(host));
-  const avoided = [...wishes.slice(search.concessions), ...refusing].map((pattern) => `(${pattern})`);
+  const avoided = avoidedBy(search, wishes);
   const app = definitionSchema.parse(JSON.parse(definition));
   return {
     ...app,
-    constraints: [...app.constraints, ...hostRule('LIKE', allowed), ...hostRule('UNLIKE', avoided.join('|'))],
+    constraints: [...app.constraints, ...hostRule('LIKE', allowed), ...hostRule('UNLIKE', avoided)],
     // Kubernetes has given the node up long before Mesos does.
     unreachableStrategy: { inactiveAfterSeconds: 0, expungeAfterSeconds: 0 },
     labels: { [SEARCH_LABEL]: JSON.stringify(search) },
   };
 }
 
-/** The hosts to keep off, in the order in which that is given up: all that have the keys, then those that use them. */
-function wishesOf(controlPlane: ShownApp): readonly string[] {
-  const withKeys = controlPlane.constraints.find(([field, rule]) => field === 'hostname' && rule === 'LIKE');
+/** The node first accepts the keys of a scheduler, then those of the control plane, and at last its task. */
+function wishesOf(controlPlane: ShownApp, { schedulerHosts }: Surroundings): Wishes {
+  const schedulers = schedulerHosts.filter((pattern) => pattern !== '');
   const running = liveTasksOf(controlPlane).map(({ host }) => patternOf(host));
+  const avoided = [
+    schedulers.toSorted().join('|'),
+    hostPatternIn(controlPlane.constraints),
+    running.toSorted().join('|'),
+  ];
 
-  return [withKeys?.[2] ?? '', running.toSorted().join('|')].filter((pattern) => pattern !== '');
+  return {
+    allowed: z.string().catch('').parse(controlPlane.env[HOSTS_VARIABLE]),
+    avoided: avoided.filter((pattern) => pattern !== ''),
+  };
 }
 
-function nextSearch(search: Search, node: ShownApp, wishCount: number, unplacedMs: number): Search | null {
-  if (node.instances === 0 || liveTasksOf(node).length > 0) return null;
+function avoidedBy({ concessions, refusals }: Search, { avoided }: Wishes): string {
+  const refusing = refusals.filter(({ isAvoided }) => isAvoided).map(({ host }) => patternOf(host));
+  return [...avoided.slice(concessions), ...refusing].map((pattern) => `(${pattern})`).join('|');
+}
+
+async function nextSearch(
+  search: Search,
+  node: ShownApp,
+  wishes: Wishes,
+  { unplacedMs, readAgents }: Surroundings,
+): Promise<Search | null> {
+  if (node.instances === 0 || node.tasks.some(isRunning)) return null;
 
   const failure = currentFailureOf(node);
   const code = exitStatusIn(failure?.message ?? '');
-  if (failure && code !== null && UNFIT_AGENT.has(code)) {
+  const isUnfit = failure && code !== null && UNFIT_AGENT.has(code);
+
+  // The node's pods have ended with its task, so a better place costs nothing now.
+  const anew: Search = { ...search, concessions: 0 };
+  if (failure && !isUnfit && search.concessions > 0 && hasRoom(await readAgents(), node, anew, wishes))
+    return anew;
+  if (liveTasksOf(node).length > 0) return null;
+
+  if (isUnfit) {
     const others = search.refusals.filter(({ host }) => host !== failure.host);
     const refusal = { host: failure.host, taskId: failure.taskId, code, isAvoided: true };
     return { ...search, refusals: [...others, refusal].slice(-REFUSALS_MAX) };
   }
 
-  if (search.concessions < wishCount)
-    return unplacedMs < UNPLACED_MS ? null : { ...search, concessions: search.concessions + 1 };
+  if (unplacedMs < UNPLACED_MS) return null;
+  if (search.concessions < wishes.avoided.length) {
+    const isRoomLeft = hasRoom(await readAgents(), node, search, wishes);
+    const patienceMs = isRoomLeft === null ? RETRY_MS : isRoomLeft ? UNUSED_ROOM_MS : UNPLACED_MS;
+    return unplacedMs < patienceMs ? null : { ...search, concessions: search.concessions + 1 };
+  }
 
   if (unplacedMs < RETRY_MS) return null;
   return {
@@ -86,6 +133,31 @@ function nextSearch(search: Search, node: ShownApp, wishCount: number, unplacedM
     concessions: 0,
     refusals: search.refusals.map((one) => ({ ...one, isAvoided: false })),
   };
+}
+
+/** Whether an agent that this search admits could run the node, or `null` if that is not known. */
+function hasRoom(
+  agents: readonly AgentRoom[] | null,
+  node: ShownApp,
+  search: Search,
+  wishes: Wishes,
+): boolean | null {
+  const [allowed, avoided] = [wholeNameOf(wishes.allowed || '.*'), wholeNameOf(avoidedBy(search, wishes))];
+  if (agents === null || allowed === null || avoided === null) return null;
+
+  return agents.some(
+    ({ host, cpus, mem }) =>
+      cpus >= node.cpus && mem >= node.mem && allowed.test(host) && !avoided.test(host),
+  );
+}
+
+/** Returns `null` for a pattern that only Java understands. */
+function wholeNameOf(pattern: string): RegExp | null {
+  try {
+    return new RegExp(`^(?:${pattern})$`);
+  } catch {
+    return null;
+  }
 }
 
 function hostRule(operator: 'LIKE' | 'UNLIKE', pattern: string): readonly string[][] {

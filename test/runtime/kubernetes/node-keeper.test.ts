@@ -6,10 +6,11 @@ import {
 } from '../../../scripts/package/kubernetes-app.ts';
 import { EXAMPLE_DOWNLOADS } from '../../../scripts/package/universe-files.ts';
 import { createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
+import type { AgentRoom } from '../../../src/runtime/kubernetes/agent-room.ts';
 import { shownAppSchema } from '../../../src/runtime/kubernetes/first-node-app.ts';
 import { NodeKeeper } from '../../../src/runtime/kubernetes/node-keeper.ts';
 import { explainMissingNode } from '../../../src/runtime/kubernetes/node-notice.ts';
-import { RETRY_MS, UNPLACED_MS } from '../../../src/runtime/kubernetes/node-search.ts';
+import { RETRY_MS, UNPLACED_MS, UNUSED_ROOM_MS } from '../../../src/runtime/kubernetes/node-search.ts';
 import { keepApps, type Task } from '../../package/marathon.ts';
 import { serveMarathon } from '../../package/marathon-api.ts';
 import { clock, until } from '../../wait.ts';
@@ -49,11 +50,13 @@ async function startSite(context: TestContext, hosts: string[], exitCodes = new 
 
   let nowMs = 0;
   const said: string[] = [];
+  const master = { agents: [] as readonly AgentRoom[] | null };
   const keeper = new NodeKeeper({
     marathonUrl: `http://127.0.0.1:${await serveMarathon(context, apps)}`,
     appId: PLANE,
     transport,
     clock: { ...clock, monotonicMs: () => nowMs, sleep: () => Promise.resolve() },
+    readAgents: () => (master.agents ? Promise.resolve(master.agents) : Promise.reject(new Error('down'))),
     say: (line) => said.push(line),
   });
   const shown = () => shownAppSchema.safeParse(apps.answer(`/v2/apps${NODE}`)).data?.app ?? null;
@@ -66,6 +69,7 @@ async function startSite(context: TestContext, hosts: string[], exitCodes = new 
   return {
     apps,
     keeper,
+    master,
     said,
     shown,
     stepUntil,
@@ -127,6 +131,66 @@ test.for([
     await site.pass(UNPLACED_MS);
   }
   expect(await site.placed()).toBe(host);
+});
+
+test('the node keeps off the agents of every scheduler', async (context) => {
+  const site = await startSite(context, ['keys.1', 'etcd-1', 'other-1', 'a']);
+  for (const name of ['etcd', 'other']) {
+    const app = renderKubernetesNode({ node: { name, 'hostname-pattern': `${name}-\\d` } });
+    site.apps.put({ ...app, labels: { ETCD_MESOS_ORDER_KEY: name } });
+  }
+
+  await site.install();
+
+  expect(await site.placed()).toBe('a');
+});
+
+const ROOM = { host: 'a', cpus: 2, mem: 4096 };
+
+test.for([
+  ['has room', [ROOM], UNUSED_ROOM_MS],
+  ['may have room', null, RETRY_MS],
+  [
+    'is full',
+    [
+      { ...ROOM, mem: 4095 },
+      { ...ROOM, host: 'keys.2' },
+    ],
+    UNPLACED_MS,
+  ],
+] as const)('the node waits for an agent without keys that %s', async ([, agents, waitMs], context) => {
+  const site = await startSite(context, ['keys.1', 'keys.2']);
+  site.master.agents = agents;
+  await site.install();
+  await site.keeper.step();
+  const version = site.shown()?.version;
+
+  await site.pass(waitMs - 1);
+  expect(site.shown()?.version).toBe(version);
+
+  await site.pass(1);
+  expect(await site.placed()).toBe('keys.2');
+});
+
+test('a node that had to take an agent with keys leaves it when its task ends', async (context) => {
+  const hosts = ['keys.1', 'keys.2'];
+  const site = await startSite(context, hosts);
+  await site.install();
+  await site.keeper.step();
+  await site.pass(UNPLACED_MS);
+  await site.placed();
+
+  hosts.push('a');
+  site.master.agents = [ROOM];
+  await site.pass(RETRY_MS);
+  const [task] = site.apps.running(NODE);
+  expect(task?.host).toBe('keys.2');
+
+  // Marathon's own relaunch must not come before the keeper's step.
+  hosts.splice(1, 1);
+  task?.end('TASK_FAILED');
+  await site.stepUntil('the first wish', () => site.shown()?.constraints.join().includes('[12]'));
+  expect(await site.placed()).toBe('a');
 });
 
 test('unfit agents are passed over and named, and get another try', async (context) => {
