@@ -55,9 +55,11 @@ const STATUS_LOGIN_MS_MAX = 1_000;
 const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 
 const CHANNEL_OPTIONS: ChannelOptions = {
-  // Retries are left to the caller, because a retried MemberAdd could add two members.
-  'grpc.enable_retries': 0,
+  // Without a retry policy, gRPC repeats only a call that it has not sent, or, once, whose stream the server has refused.
+  // A policy could come from DNS, and would let a MemberAdd add two members.
   'grpc.service_config_disable_resolution': 1,
+  // gRPC keeps what a call has sent until its first answer, and repeats none that has sent more than this.
+  'grpc.per_rpc_retry_buffer_size': MESSAGE_BYTES_MAX,
   // Reconnect quickly. gRPC waits one second by default, but etcd restarts faster than that.
   'grpc.initial_reconnect_backoff_ms': 50,
   'grpc.min_reconnect_backoff_ms': 50,
