@@ -9,14 +9,18 @@ import type { MemberFate } from './fates.ts';
 const REJECTIONS: readonly RegExp[] = [
   /snapshot file doesn't exist/,
   /failed to open database: (invalid database|checksum error|version mismatch|file size too small)/,
-  /^panic: (assertion failed: Page|freepages: |page \d+ already freed|invalid (freelist )?page|cannot use none as id)/,
+  /^panic: (freepages: |page \d+ already freed|invalid (freelist )?page|cannot use none as id|cannot free page 0 or 1)/,
+  /^panic: assertion failed: (page |the page ID|can't get freelist page|read: zero-length)/i,
+  /^panic: (bolt\.DB\.meta\(\): invalid meta pages|inline bucket non-zero page|.* above high water mark)/,
   // The mapped database is shorter than its first page says.
   /^fatal error: fault/,
   // An entry points outside its page.
   /^panic: runtime error: (slice bounds|index) out of range/,
   // The pages are whole, but what they hold is torn.
   /^(failed to unmarshal |couldn't read members from backend)/,
-  /\bwal(pb)?: (crc mismatch|file not found|snapshot not found|max entry size limit exceeded)/,
+  /\bwal(pb)?: (crc mismatch|file not found|file sequence numbers|snapshot (not found|mismatch))/,
+  /\bwal: (conflicting metadata found|slice bounds out of range)/,
+  /\bwal[:\]] max entry size limit exceeded/,
 ];
 
 /** Long enough for several starts to fail in the same way. */

@@ -3,7 +3,7 @@ import type { MemberStatus } from '../../../src/protocol/member-status.ts';
 import type { SmallMember } from '../small-world.ts';
 import { RecoveryWorld } from './recovery-world.ts';
 
-/** What etcd 3.4 and 3.6 say about a database that is old, cut short or overwritten, and about a damaged log. */
+/** What etcd 3.4 to 3.7 say about a database that is old, cut short or overwritten, and about a damaged log. */
 const REJECTIONS: readonly string[] = [
   "failed to recover v3 backend from snapshot: failed to find database snapshot file (snap: snapshot file doesn't exist)",
   'fatal error: fault',
@@ -13,7 +13,12 @@ const REJECTIONS: readonly string[] = [
   'panic: runtime error: slice bounds out of range [::6729037806] with length 2147483647',
   'failed to unmarshal mvccpb.KeyValue: proto: KeyValue: illegal tag 0 (wire type 0)',
   "couldn't read members from backend: couldn't read members from backend: invalid character '\\x00' after object key:value pair",
+  'panic: assertion failed: page 43: has unexpected type/flags: 0',
+  'panic: pgid (4096) above high water mark (43)',
   'discovery failed: walpb: crc mismatch',
+  'failed to read WAL, cannot be repaired: wal: max entry size limit exceeded',
+  'failed to read WAL, cannot be repaired: unexpected EOF: [wal] max entry size limit exceeded when reading "0.wal"',
+  'failed to open WAL: wal: file sequence numbers (starting from 0) do not increase continuously',
 ];
 
 const OTHER_CAUSES: readonly string[] = [
@@ -21,6 +26,7 @@ const OTHER_CAUSES: readonly string[] = [
   'failed to open database: open member/snap/db: permission denied',
   'flag provided but not defined: -quota',
   'fatal error: runtime: out of memory',
+  'panic: assertion failed: tx closed',
   'panic: runtime error: invalid memory address or nil pointer dereference',
 ];
 
