@@ -11,15 +11,18 @@ export interface EtcdDefect {
   readonly affected: Readonly<Record<number, PatchRange>>;
   /**
    * How the scheduler handles an affected version. `refuse` rejects the version for new clusters and updates. `compare`
-   * checks the members' data for divergence. Use `compare` for bugs that affect nearly all versions.
+   * checks the members' data for divergence. Use `compare` for bugs that affect nearly all versions. `avoid` does
+   * nothing, because our clusters are never in the situation that the bug needs.
    */
-  readonly answer: 'refuse' | 'warn' | 'compare';
+  readonly answer: 'refuse' | 'warn' | 'compare' | 'avoid';
   /** Set if clients can get wrong data, and the scheduler cannot avoid that. A new cluster needs the fix, if one exists. */
   readonly givesWrongData?: true;
   /** Set if the bug can make a watch drop or alter events, which could leave the archive incomplete. */
   readonly affectsWatches?: true;
   /** Set if a defragmentation can lose data. The scheduler then defragments only under NOSPACE, or when asked. */
   readonly affectsDefragmentation?: true;
+  /** Set if an alarm, such as that of a cut-over, weakens etcd's authorization. */
+  readonly affectsAlarms?: true;
 }
 
 export interface PatchRange {
@@ -248,9 +251,38 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     answer: 'warn',
   },
   {
+    issue: 22867,
     effect:
       'with authentication enabled, a request with an explicitly empty range end is authorized for one key, but covers all keys after it',
-    affected: { 4: {}, 5: { fixedIn: 34 }, 6: { fixedIn: 15 }, 7: { fixedIn: 2 } },
+    affected: { 4: {}, 5: { fixedIn: 37 }, 6: { fixedIn: 18 }, 7: { fixedIn: 5 } },
+    answer: 'warn',
+  },
+  {
+    issue: 22386,
+    effect:
+      'with authentication enabled, any user can change users and roles or disable authentication once an alarm is raised',
+    affected: { 4: {}, 5: { fixedIn: 36 } },
+    answer: 'warn',
+    affectsAlarms: true,
+  },
+  {
+    issue: 23151,
+    effect:
+      'with authentication enabled, a JSON request without the header Accept acts as the name in the member’s certificate. Ours have the name etcd-mesos-server, so give no user that name',
+    affected: { 4: {}, 5: {}, 6: {}, 7: {} },
+    answer: 'avoid',
+  },
+  {
+    issue: 22652,
+    effect:
+      'a leader that has removed itself may answer reads with stale data if one voter is left. Ours hand over the leadership first',
+    affected: { 4: {}, 5: { fixedIn: 36 }, 6: {}, 7: {} },
+    answer: 'avoid',
+  },
+  {
+    issue: 23080,
+    effect: 'a member may take minutes to notice that its connection to a peer has gone silent',
+    affected: { 5: { fixedIn: 37 }, 6: { fixedIn: 18 }, 7: { fixedIn: 5 } },
     answer: 'warn',
   },
   {

@@ -59,7 +59,7 @@ export function judgeVersion(version: EtcdVersion): VersionVerdict {
     unsupported: null,
     refusal: fatal.length === 0 ? null : describeRefusal(version, fatal),
     warnings: defects
-      .filter(({ answer }) => answer !== 'compare')
+      .filter(({ answer }) => answer === 'refuse' || answer === 'warn')
       .map((defect) => warningOf(defect, version)),
   };
 }
@@ -108,9 +108,18 @@ export function watchDefectsOf(version: string): readonly string[] {
 
 /** Describes the latest bug that makes a defragmentation risky in this version. Returns `null` if there is none. */
 export function defragmentDefectOf(version: string): string | null {
+  return latestDefectOf(version, 'affectsDefragmentation');
+}
+
+/** Describes the bug by which an alarm weakens this version's authorization. Returns `null` if there is none. */
+export function alarmDefectOf(version: string): string | null {
+  return latestDefectOf(version, 'affectsAlarms');
+}
+
+function latestDefectOf(version: string, kind: 'affectsDefragmentation' | 'affectsAlarms'): string | null {
   const parsed = readEtcdVersion(version);
   if (parsed === null) return `the etcd version ${version} is unknown`;
-  const defect = ETCD_DEFECTS.findLast((one) => one.affectsDefragmentation === true && affects(one, parsed));
+  const defect = ETCD_DEFECTS.findLast((one) => one[kind] === true && affects(one, parsed));
   return defect === undefined ? null : warningOf(defect, parsed);
 }
 

@@ -9,6 +9,7 @@ const ANSWERS: Readonly<Record<EtcdDefect['answer'], string>> = {
   refuse: 'does not create or update clusters with this version; shows a warning if a cluster runs it',
   warn: 'shows a warning if a cluster runs it',
   compare: '[compares the members’ data](../troubleshoot.md#members-have-different-data)',
+  avoid: 'avoids the cause',
 };
 
 function renderDefects(): string {

@@ -127,7 +127,7 @@ test.for([false, true])('users move too, and keep their passwords; with TLS: %s'
   context.onTestFinished(connected.close);
   await connected.awaitWrites();
 
-  await trial.command(...CUT_OVER);
+  await trial.command(...CUT_OVER, '--accept=unchecked-rights');
   await connected.awaitWrites();
   await connected.awaitRenewal();
   await connected.stopWriters();

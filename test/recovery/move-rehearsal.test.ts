@@ -300,9 +300,12 @@ test('a proxy whose user would have fewer rights is refused', async (context) =>
     await old.etcdctl(line);
   expect(await refusalOf(...CUT_OVER)).toContain('--accept proxy-users');
   await old.etcdctl(`user grant-role ${user} root`);
-  await trial.command(...REHEARSE);
+  const olderEtcd = '--accept=unchecked-rights';
+  await trial.command(...REHEARSE, olderEtcd);
   await old.etcdctl(`user revoke-role ${user} root`);
-  expect(oneLine((await trial.cli(...CUT_OVER)).stdout)).toContain('have changed since the rehearsal');
+  expect(oneLine((await trial.cli(...CUT_OVER, olderEtcd)).stdout)).toContain(
+    'have changed since the rehearsal',
+  );
   expect(
     trial
       .record()
@@ -310,7 +313,7 @@ test('a proxy whose user would have fewer rights is refused', async (context) =>
       ?.times.map(({ step }) => step),
   ).toEqual(['hold']);
   await old.etcdctl(`user grant-role ${user} root`);
-  expect(await trial.command(...CUT_OVER)).toContain('--cacert=');
+  expect(await trial.command(...CUT_OVER, olderEtcd)).toContain('--cacert=');
   await etcdctlOf(from, `--endpoints=${proxy.url}`)('put after 1');
 });
 

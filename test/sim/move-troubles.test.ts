@@ -26,11 +26,11 @@ const OTHER_URL = 'http://10.0.9.1:2379';
 /** Replaces some answers of an old member. */
 type Answers = (member: OldMember, url: string) => Partial<OldMember>;
 
-function sceneOf({ size = 3, isMoving = true } = {}, answers: Answers = () => ({})) {
+function sceneOf({ size = 3, isMoving = true, hasPassword = false } = {}, answers: Answers = () => ({})) {
   const recovery = { ...RECOVERY_SPEC, maxLossMs: 600_000 };
   const world = createWorld({
     ...{ seed: 1, size, hosts: 6, latencyMs: 1, debug: false },
-    spec: { recovery, ...(isMoving && { moveFrom: OLD_URLS }) },
+    spec: { recovery, ...(hasPassword && { hasPassword }), ...(isMoving && { moveFrom: OLD_URLS }) },
     oldMember: async (url) => {
       const member = old.member(url);
       if (url !== OTHER_URL) return { ...member, ...answers(member, url) };
@@ -375,4 +375,16 @@ test.for<[string, Answers, string, string]>([
   expect(report()).toContain(text);
   expect(status()).toContain(`recovery ${verdict}`);
   expect(record().recoveries[0]?.result?.loss).toEqual({ kind: 'complete' });
+});
+
+test('no alarm is raised unasked where it would switch off the checks of rights', async () => {
+  const { cutOver, old, record, world } = sceneOf({ size: 1, hasPassword: true });
+  old.store.authentication = true;
+
+  await cutOver();
+  await world.run(20_000);
+
+  expect(record().move?.rehearsal?.found?.hazards.map(({ name }) => name)).toEqual(['unchecked-rights']);
+  expect(old.put('second')).toBe(true);
+  expect(record().recoveries).toEqual([]);
 });

@@ -62,6 +62,7 @@ export type SimOptions = Partial<
     | 'artifact'
     | 'autoCompactionRetentionMs'
     | 'etcd'
+    | 'hasPassword'
     | 'moveFrom'
     | 'resources'
     | 'silenceTimeoutMs'

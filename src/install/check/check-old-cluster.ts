@@ -9,7 +9,7 @@ import { type EtcdVersion, readEtcdVersion } from '../../protocol/etcd-versions.
 import type { OptionKey, SchedulerOptions } from '../../protocol/options/options.ts';
 import { alarmsIn } from '../../protocol/record/move.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
-import { hazardsOf, hazardsOfUsers } from '../../reconcile/recovery/move-hazards.ts';
+import { hazardsOf, hazardsOfAlarm, hazardsOfUsers } from '../../reconcile/recovery/move-hazards.ts';
 import { objectionToOld } from '../../reconcile/recovery/old-etcd.ts';
 import { withOldCluster } from '../../runtime/direct/old-cluster-state.ts';
 import { readSecretText } from '../../runtime/machine/secret-file.ts';
@@ -47,8 +47,12 @@ export async function checkOldCluster(
     const refusals = [...judgeVersions(reached, version), ...judgeSize(sizeBytes, quotaBytes)];
     if (refusals.length > 0) return refusals;
     const rolesFile = fileKeys.includes('apiRolesFile') ? options.apiRolesFile : null;
+    // If this cannot be read, the rehearsal finds it in the data.
+    const hasUsers = (await first.client.authState(signal).catch(() => null))?.isEnabled === true;
+    const versions = reached.map((one) => one.status.version);
     const hazards = [
       ...hazardsOf({ v2: await v2KeysOf(ports, reached, signal), isDirect, sizeBytes }, { quotaBytes }),
+      ...hazardsOfAlarm(versions, hasUsers),
       ...hazardsOfUsers(await weakerUsers(first, oldUser, await proxyNamesIn(rolesFile), signal)),
     ];
     const few = `only ${reached.length} of ${listed.length} old voters can be reached, so no majority will vouch for the data`;

@@ -44,6 +44,7 @@ export const HAZARD_NAMES = [
   'little-room',
   'proxy-users',
   'indirect-addresses',
+  'unchecked-rights',
 ] as const;
 
 /** What would lose data or lock clients out. A later release may have other names. */

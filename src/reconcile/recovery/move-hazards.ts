@@ -1,10 +1,11 @@
 import { formatBytes } from '../../base/quantities.ts';
+import { alarmDefectOf } from '../../protocol/etcd-versions.ts';
 import type { Hazard, OldSurvey } from '../../protocol/record/move.ts';
 import { describeWeakerUser } from '../../protocol/released-sentences.ts';
 import type { Spec } from '../observation.ts';
 import type { Objection } from '../quorum.ts';
 
-/* What a move would lose, or whom it would lock out. Each refuses the cut-over until the operator accepts it (rule H3). */
+/* What a move would lose or expose, or whom it would lock out. Each refuses the cut-over until the operator accepts it (rule H3). */
 
 const DEFAULT_REQUEST_BYTES = 1.5 * 1024 ** 2;
 const FULL_SHARE = 0.9;
@@ -58,6 +59,15 @@ export function hazardsOf(
     });
   }
   return hazards;
+}
+
+/** @param versions those of the old members that have answered */
+export function hazardsOfAlarm(versions: readonly string[], hasUsers: boolean): readonly Hazard[] {
+  const [defect] = versions.flatMap((version) => alarmDefectOf(version) ?? []);
+  if (!hasUsers || defect === undefined) return [];
+
+  const message = `the cut-over leaves an alarm on the old cluster, which keeps all the data and runs ${defect}. Upgrade it to a release without this defect`;
+  return [{ name: 'unchecked-rights', message }];
 }
 
 const NAMED_MAX = 8;

@@ -9,7 +9,7 @@ import type { Draft, Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import type { StepOutcome } from '../recovery-kinds.ts';
 import type { MemberFate } from './fates.ts';
-import { hazardsOf, objectionToHazards } from './move-hazards.ts';
+import { hazardsOf, hazardsOfAlarm, objectionToHazards } from './move-hazards.ts';
 import { writeDrafts } from './new-data.ts';
 import { breachOf, currentAnswer } from './old-etcd.ts';
 import { hasMajority, remarksOn, SILENT_ON_USERS } from './old-votes.ts';
@@ -103,7 +103,10 @@ function commit(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): S
   assert(file !== null && survey !== undefined, 'the users are read after the build and the survey');
   const objection = objectionToData(pass, recovery, file) ?? differenceOf(file, cutOver, old, survey);
   if (objection !== null) return cancelled(objection);
-  const hazards = hazardsOf({ ...survey, ...file.origin, sizeBytes: file.sizeBytes }, pass.spec.etcd);
+  const hazards = [
+    ...hazardsOf({ ...survey, ...file.origin, sizeBytes: file.sizeBytes }, pass.spec.etcd),
+    ...hazardsOfAlarm([old.version], file.authentication),
+  ];
   const unaccepted = objectionToHazards(hazards, cutOver.accepted ?? []);
   if (unaccepted !== null) return outdated(move, unaccepted);
   if (hasMajority(survey)) file.provenRevision = file.revision;

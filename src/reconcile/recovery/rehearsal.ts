@@ -13,7 +13,8 @@ import { type StepOutcome, stalled } from '../recovery-kinds.ts';
 import { liveStatus } from './fates.ts';
 import { runJob } from './jobs.ts';
 import { jobIdOf, tookMsOf } from './lifecycle.ts';
-import { coversUser, hazardsOf, hazardsOfUsers, requestBytesMaxOf } from './move-hazards.ts';
+import { coversUser, hazardsOf, hazardsOfAlarm, hazardsOfUsers, requestBytesMaxOf } from './move-hazards.ts';
+import { latestAnswer } from './old-etcd.ts';
 import { remarksOn } from './old-votes.ts';
 import type { MovingProxy } from './requests.ts';
 import { cancelled, recovering } from './situation.ts';
@@ -100,6 +101,7 @@ function resultOf(pass: Pass, trial: Trial): Rehearsal {
   const { record, seen, spec } = pass;
   const { recovery, file, survey } = trial;
   const { sizeBytes, origin } = file;
+  const old = latestAnswer(pass)?.state;
   const surveyMs = recovery.times.find(({ step }) => step === 'compare')?.tookMs ?? 0;
   // In a cut-over the old members hash while the new ones build.
   const pauseMs = FIXED_MS + Math.max(survey.tookMs, tookMsOf(pass, recovery) - surveyMs - recovery.waitedMs);
@@ -122,6 +124,7 @@ function resultOf(pass: Pass, trial: Trial): Rehearsal {
       hazards: [
         ...hazardsOf({ ...survey, ...origin, sizeBytes }, spec.etcd),
         ...hazardsOfUsers(weakerUsersOf(seen.recovery.proxies, recovery.id)),
+        ...hazardsOfAlarm(old ? [old.version] : [], file.authentication),
       ],
       warnings: [...remarksOn(survey)],
       untested: untestedOf(trial, record.seats),

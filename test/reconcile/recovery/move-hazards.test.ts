@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import {
   coversUser,
   hazardsOf,
+  hazardsOfAlarm,
   hazardsOfUsers,
   type OldFacts,
   objectionToHazards,
@@ -42,4 +43,13 @@ test('the hazards cover the users that they were made for, however many, and no 
   const users = [null, ...'abcdefghijk'];
   expect(users.filter((user) => !coversUser(hazardsOfUsers(users), user))).toEqual([]);
   expect(coversUser(hazardsOfUsers(['a']), 'b')).toBe(false);
+});
+
+test.for([
+  [['3.4.45'], true, 1],
+  [['3.5.36', '3.5.35'], true, 1],
+  [['3.5.35'], false, 0],
+  [['3.5.36', '3.6.0'], true, 0],
+] as const)('the alarm on etcd %j, with users: %s, has %i hazards', ([versions, hasUsers, count]) => {
+  expect(hazardsOfAlarm(versions, hasUsers)).toHaveLength(count);
 });
