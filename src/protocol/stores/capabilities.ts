@@ -10,6 +10,8 @@ export interface StoreCapabilities {
   readonly usesPacks: boolean;
   /** A lifecycle rule may delete objects by their age, so those that must stay are written again and again. */
   readonly mayExpire: boolean;
+  /** An object that is overwritten stays as a version of its key. A bucket shows this with each write. */
+  readonly keepsVersions: boolean;
 }
 
 export const DIRECTORY_CAPABILITIES: StoreCapabilities = {
@@ -18,6 +20,7 @@ export const DIRECTORY_CAPABILITIES: StoreCapabilities = {
   callsAtOnce: 1,
   usesPacks: false,
   mayExpire: false,
+  keepsVersions: false,
 };
 
 export const BUCKET_CAPABILITIES: StoreCapabilities = {
@@ -26,4 +29,5 @@ export const BUCKET_CAPABILITIES: StoreCapabilities = {
   callsAtOnce: 16,
   usesPacks: true,
   mayExpire: true,
+  keepsVersions: false,
 };

@@ -3,10 +3,11 @@ import { describeError, hintOf } from '../../base/errors.ts';
 import { BUCKET_CAPABILITIES } from '../../protocol/stores/capabilities.ts';
 import { s3EndpointOf } from '../../protocol/stores/s3.ts';
 import { readCaFile } from '../http/ca-file.ts';
-import type { ArchiveLocation, OpenStore } from './archive-place.ts';
+import type { OpenStore } from './archive-place.ts';
 import { S3Bucket } from './s3-bucket.ts';
 import { connectS3, IDLE_MS_MAX, type S3Location } from './s3-client.ts';
 import { readCredentialsFile, readNamedServer } from './s3-credentials-file.ts';
+import { otherServerError } from './s3-errors.ts';
 import { listBucket } from './s3-listing.ts';
 import { proveS3, removeOldProbes } from './s3-proof.ts';
 import { PART_BYTES, S3Uploads } from './s3-uploads.ts';
@@ -25,7 +26,8 @@ export const openS3: OpenStore = async (location, options, signal) => {
   await credentials?.();
 
   const named = file === undefined ? null : await readNamedServer(file);
-  if (endpoint === null && named?.endpoint !== undefined) throw otherServerError(location, file);
+  if (file !== undefined && endpoint === null && named?.endpoint !== undefined)
+    throw otherServerError(file, location.optionPrefix);
   const region = s3Region ?? named?.region ?? null;
 
   const pathStyle = location.s3PathStyle === true;
@@ -41,17 +43,6 @@ export const openS3: OpenStore = async (location, options, signal) => {
   };
   return await openS3ArchiveStore(s3, signal, options);
 };
-
-/** The endpoint is part of a location's identity, so only its option can set it. */
-function otherServerError({ optionPrefix = '--' }: ArchiveLocation, file = ''): ArchiveStoreError {
-  return new ArchiveStoreError(
-    'unsuitable',
-    `${file} names an S3 endpoint, but the backups would go to Amazon`,
-    {
-      hint: `Set ${optionPrefix}s3-endpoint to that URL, or remove its line from the file.`,
-    },
-  );
-}
 
 async function certificatesIn(file: string): Promise<string> {
   try {
@@ -83,7 +74,14 @@ export async function openS3ArchiveStore(
     if (!readOnly) await Promise.all([uploads.abortOld(signal), removeOldProbes(bucket, signal)]);
     return {
       place: bucket.name,
-      capabilities: { ...BUCKET_CAPABILITIES, isConditional },
+      capabilities: {
+        ...BUCKET_CAPABILITIES,
+        isConditional,
+        // Versions and locks can be switched on while the store is open.
+        get keepsVersions() {
+          return uploads.keepsVersions;
+        },
+      },
       put: async (key, content, options) => {
         assertKey(key);
         if (options.ifAbsent && !isConditional && (await bucket.head(key, options.signal)) !== null) {

@@ -4,7 +4,7 @@ import { S3Client } from '@aws-sdk/client-s3';
 import { getProfileName, loadSharedConfigFiles } from '@smithy/core/config';
 import { S3_REGION_DEFAULT } from '../../protocol/stores/s3.ts';
 import { trustedContext } from '../http/trusted-certificates.ts';
-import { isCredentialsError, regionNamedBy } from './s3-errors.ts';
+import { isCredentialsError, otherServerError, regionNamedBy } from './s3-errors.ts';
 import { proxyFor } from './s3-proxy.ts';
 
 export interface S3Location {
@@ -59,10 +59,18 @@ export async function connectS3(location: S3Location, idleMsMax: number): Promis
   const client = new S3Client({
     region: async () => await Promise.resolve(region),
     forcePathStyle: location.pathStyle,
-    ...(location.endpoint === null ? {} : { endpoint: location.endpoint }),
+    // FIPS and dual-stack are other doors to the same bucket at Amazon, and the SDK refuses them with any other server.
+    ...(location.endpoint === null
+      ? {}
+      : { endpoint: location.endpoint, useFipsEndpoint: false, useDualstackEndpoint: false }),
     ...(location.credentials === null ? {} : { credentials: location.credentials }),
+    // The SDK takes whatever is not set here from ~/.aws/config and the environment.
+    ignoreConfiguredEndpointUrls: true,
+    defaultsMode: 'legacy',
+    authSchemePreference: ['sigv4'],
     // Retries are handled by `S3Bucket`.
     maxAttempts: 1,
+    retryMode: 'standard',
     // Some servers do not support the SDK's default checksums. Archive objects have their own hashes anyway.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
@@ -78,6 +86,12 @@ export async function connectS3(location: S3Location, idleMsMax: number): Promis
       }),
     },
   });
+
+  // The environment's key belongs to the server that the environment names.
+  const isAmbient = location.endpoint === null && location.credentials === null;
+  if (isAmbient && (await client.config.serviceConfiguredEndpoint?.()))
+    throw otherServerError('AWS_ENDPOINT_URL, AWS_ENDPOINT_URL_S3 or the AWS profile', location.optionPrefix);
+
   return {
     client,
     proxy: proxy?.name ?? null,

@@ -6,13 +6,16 @@ import type { S3Credentials } from './s3-client.ts';
 
 const COMMAND = /(export\s+|set\s+|\$env:)/.source;
 const SETTING = new RegExp(
-  `^${COMMAND}?(aws_(?:access_key_id|secret_access_key|session_token))\\s*=(.*)$`,
+  `^${COMMAND}?(aws_(?:access_key_id|secret_access_key|(?:session|security)_token))\\s*=(.*)$`,
   'is',
 );
 /** In both formats, only a comment may follow a value, and it begins after a space. */
 const VALUE = /^\s*(?:'([^']*)';?|"((?:[^"\\]|\\.)*)";?|(?![#;]\s)([^\s"'‘“„].*?)??)(?:\s+[#;].*)?$/s;
 
-/** What the profile of the access key says about its server. */
+/** As AWS, WAL-G and others spell it. `services` refers to a section that may be in another file. */
+const ENDPOINT = /endpoint(?:_url)?(?:_s3)?|(?:\w+_)?s3_endpoint(?:_url)?|services/.source;
+
+/** What the file says about the server of its access key. */
 export interface NamedServer {
   readonly endpoint: string | undefined;
   readonly region: string | undefined;
@@ -28,13 +31,20 @@ export async function readCredentialsFile(file: string): Promise<S3Credentials> 
     new ArchiveStoreError('denied', `${file} does not hold exactly one S3 access key: ${why}`, {
       hint: 'The file needs the lines aws_access_key_id = … and aws_secret_access_key = …, as in ~/.aws/credentials.',
     });
+  if (settingIn(text, 'role_arn') !== undefined) {
+    throw new ArchiveStoreError('denied', `${file} names a role, which would not be assumed`, {
+      hint: 'Remove role_arn to use the key itself. For the role, give no credentials file, and set AWS_PROFILE.',
+    });
+  }
+
   const values = new Map<string, string>();
   let isOtherProfile = false;
   for (const [at, line] of text.split(/\r\n?|\n/).entries()) {
     isOtherProfile ||= values.size > 0 && /^\s*\[/.test(line);
     const [, command, written, rest = ''] = SETTING.exec(line.trim()) ?? [];
     if (written === undefined) continue;
-    const [name, where] = [written.toLowerCase(), `${written} in line ${at + 1}`];
+    const name = written.toLowerCase().replace('security_token', 'session_token');
+    const where = `${written} in line ${at + 1}`;
     const [whole, single, double, bare = ''] = VALUE.exec(rest) ?? [];
     if (whole === undefined)
       throw refusal(`${where} has quotation marks that are curly, or do not enclose it`);
@@ -61,19 +71,26 @@ export async function readCredentialsFile(file: string): Promise<S3Credentials> 
 }
 
 export async function readNamedServer(file: string): Promise<NamedServer> {
-  const profiles = (await textOf(file)).split(/^\s*\[/m);
-  const profile = profiles.find((text) => settingIn(text, 'access_key_id') !== undefined) ?? '';
+  const text = await textOf(file);
+  const profile = text.split(/^\s*\[/m).find((part) => settingIn(part, 'access_key_id') !== undefined) ?? '';
 
   return {
-    endpoint: settingIn(profile, 'endpoint_url(?:_s3)?'),
+    // The file has only one key, so an endpoint in any section is that key's.
+    endpoint: settingIn(text, ENDPOINT),
     region: settingIn(profile, '(?:default_)?region'),
   };
 }
 
-function settingIn(profile: string, namePattern: string): string | undefined {
-  const setting = new RegExp(`^\\s*${COMMAND}?(?:aws_)?${namePattern}[ \\t]*=(?<rest>.*)$`, 'im');
-  const [, single, double, bare] = VALUE.exec(setting.exec(profile)?.groups?.['rest']?.trim() ?? '') ?? [];
-  return (single ?? double ?? bare) || undefined;
+/** Returns the first value that is not empty. */
+function settingIn(text: string, namePattern: string): string | undefined {
+  const setting = new RegExp(`^\\s*${COMMAND}?(?:aws_)?(?:${namePattern})[ \\t]*=(?<rest>.*)$`, 'gim');
+
+  for (const { groups } of text.matchAll(setting)) {
+    const [, single, double, bare] = VALUE.exec(groups?.['rest']?.trim() ?? '') ?? [];
+    const value = single ?? double ?? bare;
+    if (value) return value;
+  }
+  return undefined;
 }
 
 async function textOf(file: string): Promise<string> {

@@ -95,6 +95,14 @@ export function storeError(what: string, cause: unknown, optionPrefix = '--'): A
   });
 }
 
+/** The endpoint is part of a location's identity, so only its option can set it. */
+export function otherServerError(source: string, optionPrefix = '--'): ArchiveStoreError {
+  const message = `${source} names an S3 endpoint, but the backups would go to Amazon`;
+  return new ArchiveStoreError('unsuitable', message, {
+    hint: `Set ${optionPrefix}s3-endpoint to that URL, or remove the setting.`,
+  });
+}
+
 function hintFor(error: unknown, prefix: string): string | null {
   if (isUntrusted(error))
     return `Specify the CA of the S3 server with ${prefix}ca-file. Also check that the host name matches the server’s certificate.`;
@@ -117,22 +125,13 @@ function hintFor(error: unknown, prefix: string): string | null {
   return code === 'full' ? NO_SPACE : null;
 }
 
-/**
- * Errors that suggest expired or rotated credentials. The list includes `Unknown`, because the response to a failed
- * HEAD request has no body that could name the error.
- */
-const CREDENTIALS_ERRORS: ReadonlySet<string> = new Set([
-  'ExpiredToken',
-  'InvalidToken',
-  'TokenRefreshRequired',
-  'InvalidAccessKeyId',
-  'SignatureDoesNotMatch',
-  'Unknown',
-]);
-
+/** Servers disagree on the status and the name for a revoked key, so every denial counts. */
 export function isCredentialsError(error: unknown): boolean {
   const status = statusOf(error);
-  return (status === 400 || status === 403) && error instanceof Error && CREDENTIALS_ERRORS.has(error.name);
+  if (status === null || !(error instanceof Error)) return false;
+
+  // An expired token has the status 400, and the response to a HEAD request has no body that could name the error.
+  return codeOf(error) === 'denied' || (status === 400 && error.name === 'Unknown');
 }
 
 /** Returns the bucket's actual region if the request was sent to the wrong region. */

@@ -8,6 +8,7 @@ import {
   CreateMultipartUploadCommand,
   ListMultipartUploadsCommand,
   PutObjectCommand,
+  type PutObjectCommandOutput,
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
 import { EPOCHS_PREFIX, fullPartOf } from '../../backup/format/object-keys.ts';
@@ -36,6 +37,8 @@ const UNSEEN_BYTES_PER_MS = 125;
 
 /** Stores objects in a bucket. Streams that are longer than one part use a multipart upload. */
 export class S3Uploads {
+  /** Whether the last small object has become a version of its key. */
+  keepsVersions = false;
   readonly #bucket: S3Bucket;
   readonly #partBytes: number;
   readonly #subject: string | undefined;
@@ -71,7 +74,8 @@ export class S3Uploads {
     try {
       await this.#bucket.request(`${this.#subject ?? key} could not be stored`, signal, async () => {
         tries += 1;
-        await this.#send(new PutObjectCommand(input), bytes, tries, options);
+        const { VersionId = 'null' } = await this.#send(new PutObjectCommand(input), bytes, tries, options);
+        this.keepsVersions = VersionId !== 'null' && VersionId !== '';
       });
     } catch (error) {
       const exists = error instanceof ArchiveStoreError && error.code === 'exists';
@@ -87,7 +91,7 @@ export class S3Uploads {
     bytes: Uint8Array,
     tries: number,
     { signal, onSent }: PutOptions,
-  ): Promise<{ readonly ETag?: string | undefined }> {
+  ): Promise<Pick<PutObjectCommandOutput, 'ETag' | 'VersionId'>> {
     const [{ client }, upload] = [this.#bucket, command as PutObjectCommand];
     if (bytes.byteLength <= SLICE_BYTES) return await client.send(upload, { abortSignal: signal });
     const silentMs = Math.min(IDLE_MS_MAX, tries * (REQUEST_MS_MAX + bytes.byteLength / UNSEEN_BYTES_PER_MS));

@@ -345,6 +345,20 @@ test('a bucket with Object Lock accepts objects and parts, since each has a chec
   expect([...objects.keys()]).toEqual(['small', 'large']);
 });
 
+test('a bucket is noticed to keep versions from its next write on', async () => {
+  const opened = await open();
+  expect(opened.capabilities.keepsVersions).toBe(false);
+
+  for (const version of ['3sL4kqtJ', 'null']) {
+    quirk = (_request, response) => {
+      response.setHeader('x-amz-version-id', version);
+      return false;
+    };
+    await opened.put('a', Buffer.from('x'), { ...put, ifAbsent: false });
+    expect(opened.capabilities.keepsVersions).toBe(version !== 'null');
+  }
+});
+
 test('a server that requires equal part sizes, such as R2, accepts a multipart upload', async () => {
   const opened = await open({ partBytes: 10 });
   const sizes = new Set<number>();

@@ -63,8 +63,34 @@ test.for([
   expect(await readNamedServer(fileWith(text))).toEqual({ endpoint: 'http://127.0.0.1:1', region: 'north' });
 });
 
-test('a key for another server is not sent to Amazon', async () => {
-  const s3CredentialsFile = fileWith(`${ID}aws_secret_access_key = a\nendpoint_url = http://127.0.0.1:1`);
+test('reads a session token under its older name', async () => {
+  const credentials = await read(`${ID}aws_secret_access_key = a\naws_security_token = token`);
+  expect(credentials.sessionToken).toBe('token');
+});
+
+test.for([
+  '[backups]\nrole_arn = arn:aws:iam::1:role/backups\nsource_profile = base',
+  'export AWS_ROLE_ARN=arn:aws:iam::1:role/backups',
+])('does not take a key in place of the role in %j', async (role) => {
+  await expect(read(`[base]\n${ID}aws_secret_access_key = a\n${role}`)).rejects.toThrow(/names a role/);
+});
+
+test.for(['use_fips_endpoint = true', 'AWS_ENDPOINT_URL_STS=http://127.0.0.1:1', 'AWS_ENDPOINT=""'])(
+  '%s names no server',
+  async (line) => {
+    expect((await readNamedServer(fileWith(ID + line))).endpoint).toBeUndefined();
+  },
+);
+
+test.for([
+  'endpoint_url = http://127.0.0.1:1',
+  'services = ours',
+  '[services ours]\ns3 =\n  endpoint_url = http://127.0.0.1:1',
+  '[profile a]\nendpoint_url = http://127.0.0.1:1',
+  'AWS_ENDPOINT_URL=\nAWS_ENDPOINT=http://127.0.0.1:1',
+  'export WALE_S3_ENDPOINT=http+path://127.0.0.1:1',
+])('a key for another server is not sent to Amazon: %j', async (server) => {
+  const s3CredentialsFile = fileWith(`[a]\n${ID}aws_secret_access_key = a\n${server}`);
   const location = { archive: 's3://bucket/etcd', s3CredentialsFile, optionPrefix: '--archive-' };
 
   await expect(openS3(location, { readOnly: true }, AbortSignal.abort())).rejects.toMatchObject({

@@ -1,6 +1,6 @@
 import { S3ServiceException } from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
-import { storeError } from '../../../src/runtime/archive/s3-errors.ts';
+import { isCredentialsError, storeError } from '../../../src/runtime/archive/s3-errors.ts';
 
 const answered = (httpStatusCode: number, name: string, message: string): S3ServiceException =>
   new S3ServiceException({ name, message, $fault: 'client', $metadata: { httpStatusCode } });
@@ -36,4 +36,18 @@ test('a response without a message is reported with its status', () => {
   expect(storeError('a', answered(400, 'Unknown', 'UnknownError')).message).toBe(
     'a: the server returned 400 and gave no reason',
   );
+});
+
+test.for([
+  [401, 'Unauthorized', true],
+  [401, 'Unknown', true],
+  [404, 'XAdminUserNotFound', true],
+  [403, 'AccessDenied', true],
+  [400, 'ExpiredToken', true],
+  [400, 'Unknown', true],
+  [403, 'QuotaExceeded', false],
+  [404, 'NoSuchKey', false],
+  [500, 'Unknown', false],
+] as const)('whether the credentials are read again after %i %s: %s', ([status, name, expected]) => {
+  expect(isCredentialsError(answered(status, name, ''))).toBe(expected);
 });
