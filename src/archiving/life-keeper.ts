@@ -6,6 +6,7 @@ import type { Message } from '../base/message.ts';
 import { PLACE_WORDS } from '../reconcile/places/sight.ts';
 import type { ClusterFacts } from './host.ts';
 import type { KeptPlace } from './shared.ts';
+import { SteadyLog } from './steady-log.ts';
 import type { OwnEpochs } from './takeover.ts';
 
 /** A place gets a sign of life this often, and is checked for a takeover. */
@@ -13,6 +14,8 @@ export const SIGN_MS = 20_000;
 const TICK_MS = 5_000;
 const ROUND_MS_MAX = 60_000;
 const LAST_SIGN_MS_MAX = 5_000;
+/** A watch that began without a sign needs two that differ, and may miss some. */
+const SIGNS_ON_RETURN = 4;
 
 /** Shows in one place that this cluster lives, and notices if another has taken the place all the same (rule H8). */
 export class LifeKeeper {
@@ -21,6 +24,11 @@ export class LifeKeeper {
   readonly #kept: KeptPlace;
   #looked: { readonly epoch: number; readonly opened: OwnEpochs } | null = null;
   #hasSaidEnded = false;
+  readonly #log = new SteadyLog();
+  /** Whether the sign leaves its usual key. */
+  #moves = false;
+  /** How many signs follow at every tick, because the sign has just returned to its usual key. */
+  #hurried = 0;
 
   constructor(kept: KeptPlace) {
     this.#kept = kept;
@@ -43,7 +51,8 @@ export class LifeKeeper {
         revision() !== shown.revision &&
         this.#looked?.opened.store.capabilities.isBilled === true;
       const owesEnd = cluster.sign === 'ended' && !this.#hasSaidEnded;
-      const isDue = owesEnd || (!hasMoved && nowMs - shown.atMs >= SIGN_MS);
+      this.#chooseKey(cluster, nowMs);
+      const isDue = owesEnd || this.#hurried > 0 || (!hasMoved && nowMs - shown.atMs >= SIGN_MS);
       if (hasMoved || isDue) shown = { revision: revision(), atMs: nowMs };
       // A scheduler ends within moments of an uninstall, and the restore after it must not wait.
       if (signal.aborted) {
@@ -53,6 +62,17 @@ export class LifeKeeper {
         await this.#round(cluster, isDue, ROUND_MS_MAX, signal);
       }
     }
+  }
+
+  /** A standby of release 0.10 cannot follow a sign that has moved, and watches the first location's log instead. */
+  #chooseKey({ sign }: ClusterFacts, nowMs: number): void {
+    const { place, shared } = this.#kept;
+    const hasStandbys = shared.alwaysSigns === true && place.name === 'archive';
+    const needsUsualKey = hasStandbys && !this.#log.isSteady(this.#kept.progress().archivedRevision, nowMs);
+    const keepsVersions = this.#looked?.opened.store.capabilities.keepsVersions === true;
+
+    this.#hurried = this.#moves && needsUsualKey ? SIGNS_ON_RETURN : Math.max(0, this.#hurried - 1);
+    this.#moves = keepsVersions && sign !== 'ended' && !needsUsualKey;
   }
 
   async #round(cluster: ClusterFacts, signs: boolean, limitMs: number, signal: AbortSignal): Promise<void> {
@@ -77,7 +97,7 @@ export class LifeKeeper {
         this.#looked = opened && { epoch, opened };
         if (opened === null) return;
         if (hasEnded && !this.#hasSaidEnded) await putUninstallEnd(opened, uninstallEnd, within);
-        await putSign(opened, { epoch, atMs: clock.wallMs(), hasEnded }, within);
+        await putSign(opened, { epoch, atMs: clock.wallMs(), hasEnded }, within, { mayMove: this.#moves });
         this.#hasSaidEnded = hasEnded;
       });
     } catch (error) {

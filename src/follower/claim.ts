@@ -191,13 +191,21 @@ export async function beginNextEpoch(
   return await claimEpoch(context, archive, { epoch, header: null }, signal);
 }
 
+/** @param options.mayMove whether it may leave its usual key, so that release 0.10 cannot read it */
 export async function storePosition(
-  { cluster }: FollowerContext,
+  { cluster, clock }: FollowerContext,
   claim: Claim,
   signal: AbortSignal,
+  { mayMove = false } = {},
 ): Promise<void> {
   const { archive, epoch, generation } = claim;
   const position = cluster.end?.position;
+  if (!position) return;
 
-  if (position) await putRaftPosition(archive, { epoch: epoch.document.epoch, generation, position }, signal);
+  const movesAtMs = mayMove ? clock.wallMs() : undefined;
+  await putRaftPosition(
+    archive,
+    { epoch: epoch.document.epoch, generation, position },
+    { movesAtMs, signal },
+  );
 }

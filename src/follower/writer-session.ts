@@ -125,7 +125,7 @@ export class WriterSession {
     const { signal } = new AbortController();
     const { copy, feeder } = this.upkeep;
     const problem = await this.#tryStore(LAST_STORE_MS_MAX, signal, async (within) => {
-      await this.#renewPosition(within);
+      await this.#renewPosition(within, { isLast: true });
       this.#addPass(this.#isFenced ? null : 'ended');
     });
     if (problem === null || feeder === undefined) return;
@@ -178,7 +178,7 @@ export class WriterSession {
     }
   }
 
-  async #renewPosition(signal: AbortSignal): Promise<void> {
+  async #renewPosition(signal: AbortSignal, { isLast = false } = {}): Promise<void> {
     const { archive, epoch, generation } = this.#claim;
     // The directory may have been emptied, or replaced by a different mount.
     await reopenArchive(archive, signal);
@@ -188,9 +188,14 @@ export class WriterSession {
     if ((stored?.generation ?? 0) > generation || (await archive.hasNextEpoch(signal)))
       this.#isReplaced = true;
 
-    const index = this.#context.cluster.end?.position?.index;
-    const isCurrent = stored?.generation === generation && stored.position.index === index;
-    if (!isCurrent && !this.#isFenced) await storePosition(this.#context, this.#claim, signal);
+    const position = this.#context.cluster.end?.position;
+    const isCurrent = stored?.generation === generation && stored.position.index === position?.index;
+    const comesBack = isLast && archive.store.capabilities.keepsVersions;
+    if (this.#isFenced || (isCurrent && !comesBack)) return;
+
+    // A replaced writer of release 0.10 notices that at its next revision, or else only by this document.
+    const mayMove = !isLast && stored?.position.revision !== position?.revision;
+    await storePosition(this.#context, this.#claim, signal, { mayMove });
   }
 
   readonly #connect: ArchiveAccess['connect'] = (url, purpose) => {

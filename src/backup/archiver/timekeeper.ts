@@ -49,7 +49,7 @@ export class Timekeeper extends RevisionPoller {
   /** Stores the moment at which an archiver stops. Call it after {@link run}. */
   async finish(signal: AbortSignal): Promise<void> {
     await this.askOnce(LAST_REQUEST_TIMEOUT_MS, signal);
-    await this.#store(0, LAST_REQUEST_TIMEOUT_MS, signal);
+    await this.#store({ isLast: true }, signal);
   }
 
   async #keepStoring(signal: AbortSignal): Promise<void> {
@@ -57,17 +57,18 @@ export class Timekeeper extends RevisionPoller {
       await this.#options.clock.sleep(STORE_MS, signal);
       if (signal.aborted) return;
 
-      await this.#store(LATE_MS, STORE_MS, signal);
+      await this.#store({ isLast: false }, signal);
     }
   }
 
-  async #store(toleranceMs: number, limitMs: number, signal: AbortSignal): Promise<void> {
+  async #store({ isLast }: { readonly isLast: boolean }, signal: AbortSignal): Promise<void> {
+    const [toleranceMs, limitMs] = isLast ? [0, LAST_REQUEST_TIMEOUT_MS] : [LATE_MS, STORE_MS];
     const { archive, epoch, seenRevision } = this.#options;
     const mark = this.periods.markBeyondLog(seenRevision(), toleranceMs);
     if (mark === null || mark.atMs === this.#storedMs) return;
 
     await this.attempt('store the watch mark', limitMs, signal, async (within) => {
-      await putWatchMark(archive, epoch, mark, within);
+      await putWatchMark(archive, epoch, mark, within, { mayMove: !isLast });
       this.#storedMs = mark.atMs;
     });
   }

@@ -1,9 +1,8 @@
 import * as z from 'zod';
 import { uint64Text } from '../../protocol/identifiers.ts';
-import { encodeDocument } from '../format/documents.ts';
 import { RAFT_KEY } from '../format/object-keys.ts';
 import type { Archive } from '../log/archive.ts';
-import { readSideDocument } from '../log/side-document.ts';
+import { putRenewed, type RenewOptions, readRenewedSide } from '../log/renewed-document.ts';
 
 const FORMAT = 'etcd-mesos raft';
 
@@ -26,15 +25,13 @@ export async function readRaftPosition(
   archive: Archive,
   signal: AbortSignal,
 ): Promise<StoredPosition | null> {
-  const { document } = await readSideDocument(archive, RAFT_KEY, documentSchema, signal);
-  return document ?? null;
+  return await readRenewedSide(archive.store, RAFT_KEY, documentSchema, signal);
 }
 
 export async function putRaftPosition(
   { store }: Archive,
   stored: StoredPosition,
-  signal: AbortSignal,
+  options: RenewOptions,
 ): Promise<void> {
-  const bytes = encodeDocument({ format: FORMAT, version: 1, ...stored });
-  await store.put(RAFT_KEY, bytes, { ifAbsent: false, signal });
+  await putRenewed(store, RAFT_KEY, { format: FORMAT, version: 1, ...stored }, options);
 }

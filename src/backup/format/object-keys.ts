@@ -13,6 +13,7 @@ import { createHash } from 'node:crypto';
  *     epochs/<epoch>/fulls/<full>/full.json       the backup's metadata, which marks the backup as complete
  *     epochs/<epoch>/fulls/<full>/thinned         empty; marks a backup that is kept without the log after it
  *     life.json                                   the writer's latest sign of life
+ *     life.json-<period>                          in a bucket with versions, what life.json points to; so for raft and watch
  *     raft.json                                   how far a follower has seen etcd's Raft log come
  *     recoveries/<hash of the ID>.json            the report of a recovery
  *     retention/<version>.json                    the retention period, the rule for thinning and the pins
@@ -52,6 +53,8 @@ export const fullsPrefix = (epoch: number): string => `${epochPrefix(epoch)}full
 export const fullDataKey = (epoch: number, full: string): string => `${fullsPrefix(epoch)}${full}/data`;
 export const fullKey = (epoch: number, full: string): string => `${fullsPrefix(epoch)}${full}/full.json`;
 export const thinnedKey = (epoch: number, full: string): string => `${fullsPrefix(epoch)}${full}/thinned`;
+
+export const periodKey = (key: string, period: number): string => `${key}-${padded(period, 8)}`;
 
 export const catalogueKey = (number: number): string => `${CATALOGUE_PREFIX}${padded(number, 12)}.json`;
 /** Returns 0 for other keys. */

@@ -1,7 +1,8 @@
 import * as z from 'zod';
-import { decodeDocument, encodeDocument, readDocument } from '../format/documents.ts';
+import { decodeDocument, readDocument } from '../format/documents.ts';
 import { LIFE_KEY } from '../format/object-keys.ts';
 import type { Archive } from './archive.ts';
+import { orPointer, putRenewed, readRenewed } from './renewed-document.ts';
 
 const FORMAT = 'etcd-mesos life';
 
@@ -19,13 +20,20 @@ const documentSchema = z.strictObject({ format: z.literal(FORMAT), version: z.li
 
 /** Returns `null` if there is none. Rejects with an `ArchiveError` if it is damaged. */
 export async function readSign({ store }: Archive, signal: AbortSignal): Promise<SignOfLife | null> {
-  const bytes = await readDocument(store, LIFE_KEY, signal);
-  return bytes && decodeDocument(documentSchema, LIFE_KEY, bytes).sign;
+  const document = await readRenewed<z.infer<typeof documentSchema>>(LIFE_KEY, async (key) => {
+    const bytes = await readDocument(store, key, signal);
+    return bytes && decodeDocument(orPointer(documentSchema), key, bytes);
+  });
+  return document?.sign ?? null;
 }
 
-export async function putSign({ store }: Archive, sign: SignOfLife, signal: AbortSignal): Promise<void> {
-  await store.put(LIFE_KEY, encodeDocument({ format: FORMAT, version: 1, sign }), {
-    ifAbsent: false,
-    signal,
-  });
+/** @param options.mayMove whether it may leave its usual key, so that release 0.10 cannot read it */
+export async function putSign(
+  { store }: Archive,
+  sign: SignOfLife,
+  signal: AbortSignal,
+  { mayMove = false } = {},
+): Promise<void> {
+  const movesAtMs = mayMove ? sign.atMs : undefined;
+  await putRenewed(store, LIFE_KEY, { format: FORMAT, version: 1, sign }, { movesAtMs, signal });
 }

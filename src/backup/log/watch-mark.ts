@@ -3,6 +3,7 @@ import { etcdId, uint64Text } from '../../protocol/identifiers.ts';
 import { encodeDocument } from '../format/documents.ts';
 import { endMarkKey, WATCH_KEY } from '../format/object-keys.ts';
 import { type Archive, type Epoch, reopenArchive } from './archive.ts';
+import { putRenewed, type RenewOptions, readRenewedSide } from './renewed-document.ts';
 import { readSideDocument } from './side-document.ts';
 
 const FORMAT = 'etcd-mesos watch';
@@ -31,13 +32,15 @@ export async function readWatchMark(
   return await readMark(archive, WATCH_KEY, epoch, signal);
 }
 
+/** @param options.mayMove whether it may leave its usual key, so that release 0.10 cannot read it */
 export async function putWatchMark(
   archive: Archive,
   epoch: Epoch,
   mark: WatchMark,
   signal: AbortSignal,
+  { mayMove = false } = {},
 ): Promise<void> {
-  await putMark(archive, WATCH_KEY, epoch, mark, signal);
+  await putMark(archive, WATCH_KEY, epoch, mark, { movesAtMs: mayMove ? mark.atMs : undefined, signal });
 }
 
 /** Keeps the last mark of an epoch that ends, because the next epoch's archiver overwrites it. Safe to repeat. */
@@ -45,7 +48,7 @@ export async function keepEndMark(archive: Archive, epoch: Epoch, signal: AbortS
   const { document } = epoch;
   const mark = (await readWatchMark(archive, epoch, signal)) ?? { revision: 0n, atMs: document.createdAtMs };
 
-  await putMark(archive, endMarkKey(document.epoch), epoch, mark, signal);
+  await putMark(archive, endMarkKey(document.epoch), epoch, mark, { signal });
 }
 
 /** Returns `null` if the document is absent or damaged. */
@@ -75,7 +78,7 @@ async function readMark(
   { document: { epoch, clusterId } }: Epoch,
   signal: AbortSignal,
 ): Promise<WatchMark | null> {
-  const { document } = await readSideDocument(archive, key, documentSchema, signal);
+  const document = await readRenewedSide(archive.store, key, documentSchema, signal);
   if (document?.epoch !== epoch || document.clusterId !== clusterId) return null;
 
   return { revision: BigInt(document.revision), atMs: document.atMs };
@@ -86,11 +89,11 @@ async function putMark(
   key: string,
   { document: { epoch, clusterId } }: Epoch,
   { revision, atMs }: WatchMark,
-  signal: AbortSignal,
+  options: RenewOptions,
 ): Promise<void> {
   // The directory may have been emptied, or replaced by a different mount.
-  await reopenArchive(archive, signal);
+  await reopenArchive(archive, options.signal);
 
   const document = { format: FORMAT, version: 1, epoch, clusterId, revision: String(revision), atMs };
-  await archive.store.put(key, encodeDocument(document), { ifAbsent: false, signal });
+  await putRenewed(archive.store, key, document, options);
 }

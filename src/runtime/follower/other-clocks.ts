@@ -76,9 +76,11 @@ function objectClock(place: Place, key: string, clock: Clock): ReadClock {
 
   return async (signal) => {
     const store = await place.open(signal);
-    for await (const { storedAtMs } of store.list(key, { expected: 1, signal })) {
-      if (storedAtMs !== undefined) return storedAtMs;
-    }
-    throw new Error(`${location} shows no time for ${key}`);
+    // The listing includes the keys to which the document has moved.
+    const objects = await Array.fromAsync(store.list(key, { signal }));
+    const times = objects.flatMap(({ storedAtMs }) => storedAtMs ?? []);
+    if (times.length === 0) throw new Error(`${location} shows no time for ${key}`);
+
+    return Math.max(...times);
   };
 }

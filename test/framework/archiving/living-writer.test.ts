@@ -22,8 +22,10 @@ const ASKS = {
 const opened = (store: ArchiveStore) => openArchive(store, { archiveId: null, owner: null }, never);
 
 /** @param leavesSigns `false` stands for release 0.5 */
-async function living({ grows = true, leavesSigns = true } = {}) {
-  const { begin, clock, store, member, archived } = world(createMemoryArchiveStore({ grows }));
+async function living({ grows = true, leavesSigns = true, keepsVersions = false } = {}) {
+  const memory = createMemoryArchiveStore({ grows });
+  const capabilities = { ...memory.capabilities, keepsVersions };
+  const { begin, clock, store, member, archived } = world({ ...memory, capabilities });
   const put: ArchiveStore['put'] = async (key, ...rest) =>
     key === 'life.json' && !leavesSigns ? { key, sizeBytes: 0 } : await store.put(key, ...rest);
   const kept = begin(FORMED, { open: () => Promise.resolve({ ...store, put }) }, 1_000);
@@ -139,4 +141,14 @@ test('backup copy refuses both locations of an idle scheduler, and takes them on
 
   second.objects.delete('life.json');
   expect(await outcomeFor(second)).toBe('taken at once');
+});
+
+test('an idle cluster overwrites no usual key in a bucket with versions, and a restore beside it asks', async () => {
+  const { clock, store, watch } = await living({ grows: false, keepsVersions: true });
+  await clock.runUntil(() => clock.monotonicMs() > MINUTE_MS, 2 * MINUTE_MS);
+  const usual = (): string[] => ['life.json', 'watch.json'].map((key) => String(store.objects.get(key)));
+  const before = usual();
+
+  expect(withPlainMessages(await watch())).toMatchObject(ASKS);
+  expect(usual()).toEqual(before);
 });

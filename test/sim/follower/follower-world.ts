@@ -41,6 +41,7 @@ export class FollowerWorld {
   /** Whether the followers' disks have room to build a full backup. */
   hasRoom = true;
   isConditional = true;
+  keepsVersions = false;
   /** Called when the archive has stored an object, before its writer knows. */
   onWritten: ((key: string) => void) | null = null;
 
@@ -133,7 +134,8 @@ export class FollowerWorld {
       ...access,
       open: async (signal) => {
         const store = await access.open(signal);
-        return { ...store, capabilities: { ...store.capabilities, isConditional: this.isConditional } };
+        const { isConditional, keepsVersions } = this;
+        return { ...store, capabilities: { ...store.capabilities, isConditional, keepsVersions } };
       },
       connect: (url) => this.connect(follower, url),
       retain: checkAndRetain(access),
