@@ -7,6 +7,7 @@ import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 import { COMMANDS, DCOS_COMMANDS, groupOf } from './commands.ts';
 import { knownCircumstances, noteCircumstances } from './common/advised-options.ts';
 import { acceptDirectory, applyDirectory } from './common/directory-defaults.ts';
+import { pathOf } from './common/directory-uses.ts';
 import { warnOfRepetitions } from './common/repeated-options.ts';
 import { fail, surviveLostOutput } from './fatal-errors.ts';
 import { describePages } from './help/manual-pages.ts';
@@ -89,7 +90,9 @@ async function main(args: readonly string[]): Promise<void> {
 function directoryOf(command: Command): string | undefined {
   const isTaken = (name: string): boolean => command.getOptionValueSource(name) === 'config';
   const { config, scheduler, tokenFile, archive } = command.opts<Partial<Record<string, string>>>();
-  const opensOnlyArchive = scheduler === undefined && archive !== undefined;
+  const mayNeedScheduler = /^backup (list|show|log|get|diff)$/.test(pathOf(command));
+  const isNamed = ['scheduler', 'tokenFile'].some((name) => command.getOptionValueSource(name) === 'cli');
+  const opensOnlyArchive = archive !== undefined && (mayNeedScheduler ? !isNamed : scheduler === undefined);
   const needsNoToken = knownCircumstances().isFollower === true && tokenFile === undefined;
   const isFromThere = opensOnlyArchive
     ? ['archive', 'keyFile'].some(isTaken)

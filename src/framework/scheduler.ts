@@ -32,6 +32,7 @@ import { createFirstStartCheck } from './adoption/first-start-check.ts';
 import { createLateSeatSearch } from './adoption/late-seats.ts';
 import type { OldClusterPorts } from './adoption/old-cluster.ts';
 import { type Archiving, ConfiguredArchiving, NO_ARCHIVING } from './archiving/archiving.ts';
+import { createServedBackups, type ServeBackups } from './archiving/served-backups.ts';
 import { versionsIn } from './archiving/version-log.ts';
 import { createCommandQueue } from './command-queue.ts';
 import { frameworkInfoOf, type SchedulerConfig } from './config.ts';
@@ -94,6 +95,7 @@ export interface Scheduler {
   knownReports(): readonly RecoveryReport[];
   readonly archiveWindow: Archiving['window'];
   readonly serveSource: Gateway;
+  readonly serveBackups: ServeBackups;
   readonly noteMovingProxy: RecoveryWork['noteProxy'];
   readonly drills: Drills;
   readonly certificates: ClientCertificates;
@@ -244,6 +246,11 @@ function schedulerOf(parts: RunParts, tickets: Tickets): Scheduler {
     drills: parts.drills,
     noteMovingProxy: parts.recoveryWork.noteProxy,
     serveSource: createGateway({ ...ports, archiving, tickets, record: () => monitor.snapshot().record }),
+    serveBackups: createServedBackups({
+      places: archiving.places,
+      record: () => monitor.snapshot().record,
+      clock: ports.clock,
+    }),
     certificates: createClientCertificates({
       ...parts,
       authorities:

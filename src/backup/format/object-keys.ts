@@ -35,9 +35,33 @@ export const TLS_KEY = 'tls/keys';
 export const UNINSTALL_KEY = 'uninstall.json';
 export const WATCH_KEY = 'watch.json';
 export const CATALOGUE_PREFIX = 'catalogue/';
+const ENDS_PREFIX = 'ends/';
 export const EPOCHS_PREFIX = 'epochs/';
 export const REPORTS_PREFIX = 'recoveries/';
 export const RETENTION_PREFIX = 'retention/';
+
+const BACKUP_DOCUMENTS: readonly string[] = [
+  ARCHIVE_KEY,
+  TESTS_KEY,
+  OLD_TESTS_KEY,
+  THINNED_LIST_KEY,
+  UNINSTALL_KEY,
+  WATCH_KEY,
+  LIFE_KEY,
+  RAFT_KEY,
+];
+const BACKUP_FOLDERS: readonly string[] = [
+  CATALOGUE_PREFIX,
+  ENDS_PREFIX,
+  EPOCHS_PREFIX,
+  REPORTS_PREFIX,
+  RETENTION_PREFIX,
+];
+
+/** Whether a reader of the backups may need this object. The CAs' keys are no such object, nor is anybody's stray file. */
+export function isOfBackups(key: string): boolean {
+  return BACKUP_DOCUMENTS.includes(key) || BACKUP_FOLDERS.some((folder) => key.startsWith(folder));
+}
 
 const EPOCH_DIGITS = 8;
 const SEQUENCE_DIGITS = 12;
@@ -47,7 +71,7 @@ const FOLDER_SEGMENTS = 1000;
 
 export const epochPrefix = (epoch: number): string => `${EPOCHS_PREFIX}${padded(epoch, EPOCH_DIGITS)}/`;
 export const epochKey = (epoch: number): string => `${epochPrefix(epoch)}epoch.json`;
-export const endMarkKey = (epoch: number): string => `ends/${padded(epoch, EPOCH_DIGITS)}.json`;
+export const endMarkKey = (epoch: number): string => `${ENDS_PREFIX}${padded(epoch, EPOCH_DIGITS)}.json`;
 export const logPrefix = (epoch: number): string => `${epochPrefix(epoch)}log/`;
 export const fullsPrefix = (epoch: number): string => `${epochPrefix(epoch)}fulls/`;
 export const fullDataKey = (epoch: number, full: string): string => `${fullsPrefix(epoch)}${full}/data`;

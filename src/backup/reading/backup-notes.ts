@@ -1,7 +1,7 @@
 import { describeError, hasCode } from '../../base/errors.ts';
 import { quote } from '../../base/shell-quote.ts';
 import { comparePositions, describePosition, endOfEpoch, type Position } from '../restore/epoch-ends.ts';
-import type { FailedLocation, Located } from './locations.ts';
+import type { FailedLocation, Located, OpenLocation } from './locations.ts';
 import type { Backups, Source } from './open-backups.ts';
 import { endsOfSpool, type FoundSpool } from './spools.ts';
 
@@ -20,6 +20,19 @@ export function describeFailure(location: FailedLocation): string {
     return `${subject} has backups that the first lacks, and may be their only copy. To list or restore them, use --archive ${quote(location.place)}`;
   if (hasCode(error, 'missing', 'not-found')) return `${subject} is empty or not mounted: ${cause}`;
   return `${subject} cannot be read, and may have more: ${cause}. To try it alone, name it with --archive`;
+}
+
+export function describeFailedDetour({ detourError }: FailedLocation): readonly string[] {
+  if (detourError === undefined) return [];
+  return [`the backups cannot be read through the scheduler either: ${describeError(detourError)}`];
+}
+
+/** Says why a location is not read directly. The result continues a sentence. */
+export function describeWay({ isServed, whyServed }: OpenLocation): string {
+  if (isServed !== true) return '';
+
+  const reason = whyServed === undefined ? '' : ` (on this machine, ${whyServed})`;
+  return ` through the scheduler${reason}`;
 }
 
 /** Names a spool that reaches beyond `ends`, or may do so. */
@@ -47,7 +60,7 @@ export function describeChoice({ chosen, all }: Pick<Backups, 'chosen' | 'all'>)
 
   const first = chosen.name === 'first' ? undefined : all.find(({ name }) => name === 'first');
   const reason = first === undefined ? '' : `, because the first ${describeShortfall(first)}`;
-  return `${describeLocation(chosen)} is used${spool}${reason}`;
+  return `${describeLocation(chosen)} is used${describeWay(chosen)}${spool}${reason}`;
 }
 
 function describeShortfall({ refusal, positions, ends }: Source): string {

@@ -1,4 +1,5 @@
-import { CodedError } from '../../base/errors.ts';
+import { orAborted } from '../../base/deadline.ts';
+import { CodedError, describeError, hasCode } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Archive } from '../log/archive.ts';
@@ -8,18 +9,24 @@ import { boundedStore, limited } from '../store/bounded-store.ts';
 export interface Located {
   readonly name: 'first' | 'second';
   readonly place: string;
+  /** Set if it is read through the scheduler. */
+  readonly isServed?: true;
 }
 
 export interface LocationSource extends Located {
   /** How long it may be silent at first, or `null` to wait for as long as it takes. */
   readonly silenceMs: number | null;
   open(signal: AbortSignal): Promise<Archive>;
+  /** Finds the way through the scheduler, in a bounded time. Rejects with a `CodedError` if there is none. */
+  readonly findDetour?: (() => Promise<LocationSource['open']>) | undefined;
 }
 
 export interface OpenLocation extends Located {
   readonly archive: Archive;
   /** The end of each epoch, oldest first. */
   readonly ends: readonly Position[];
+  /** Why it is not read directly, if that was tried. */
+  readonly whyServed?: string;
 }
 
 /** A location that is absent, cannot be read, or holds another archive. */
@@ -27,6 +34,8 @@ export interface FailedLocation extends Located {
   readonly error: CodedError<string>;
   /** Those of the other archive. */
   readonly ends?: readonly Position[];
+  /** Why the scheduler was of no help. */
+  readonly detourError?: CodedError<string>;
 }
 
 export interface LocationSources {
@@ -74,8 +83,33 @@ export async function lookAtLocations(sources: LocationSources, signal: AbortSig
   return { open: [], failed: [...failed, asOtherArchive(leading, rememberedId)] };
 }
 
+/** Goes through the scheduler if this machine cannot read the location, or a part of it. */
 export async function lookAtLocation(
-  { name, place, silenceMs, open }: LocationSource,
+  source: LocationSource,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<OpenLocation | FailedLocation> {
+  const direct = await lookOneWay(source, clock, signal);
+  const whyServed = findObstacle(direct);
+  if (whyServed === undefined || source.findDetour === undefined) return direct;
+
+  const served = await orAborted(signal, source.findDetour()).then(
+    (open) => lookOneWay({ ...source, open, isServed: true }, clock, signal),
+    (error: unknown) => asFailed(source, error, signal),
+  );
+  if ('archive' in served) return { ...served, whyServed };
+  return 'archive' in direct ? direct : { ...direct, detourError: served.error };
+}
+
+function findObstacle(look: OpenLocation | FailedLocation): string | undefined {
+  if ('archive' in look) return look.archive.store.unread?.values().next().value;
+
+  // A detour would hide a wrong key until the day on which there is no scheduler.
+  return hasCode(look.error, 'wrong-key', 'not-encrypted') ? undefined : describeError(look.error);
+}
+
+async function lookOneWay(
+  { name, place, isServed, silenceMs, open }: LocationSource,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<OpenLocation | FailedLocation> {
@@ -85,12 +119,16 @@ export async function lookAtLocation(
     const archive = await opening;
 
     const view = silenceMs === null ? archive : withSilenceLimit(archive, clock, silenceMs);
-    return { name, place, archive, ends: await readEpochEnds(view, signal) };
+    return { name, place, ...(isServed && { isServed }), archive, ends: await readEpochEnds(view, signal) };
   } catch (error) {
-    signal.throwIfAborted();
-    if (!(error instanceof CodedError)) throw error;
-    return { name, place, error };
+    return asFailed({ name, place }, error, signal);
   }
+}
+
+function asFailed({ name, place }: Located, error: unknown, signal: AbortSignal): FailedLocation {
+  signal.throwIfAborted();
+  if (!(error instanceof CodedError)) throw error;
+  return { name, place, error };
 }
 
 function withSilenceLimit(archive: Archive, clock: Clock, silenceMs: number): Archive {

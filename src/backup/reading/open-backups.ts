@@ -11,7 +11,12 @@ import { RestoreError } from '../restore/restore-error.ts';
 import { planRestore, type RestorePlan } from '../restore/restore-plan.ts';
 import type { RestoreTarget } from '../restore/restore-target.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
-import { describeFailure, describeLeftSpool, describeLocation } from './backup-notes.ts';
+import {
+  describeFailedDetour,
+  describeFailure,
+  describeLeftSpool,
+  describeLocation,
+} from './backup-notes.ts';
 import {
   type FailedLocation,
   type LocationSources,
@@ -59,7 +64,10 @@ export interface Backups {
 }
 
 /** What the JSON of a command says it has read. */
-export type SourceReport = Pick<Source, 'place' | 'spool'> & { readonly location: Source['name'] };
+export type SourceReport = Pick<Source, 'place' | 'spool'> & {
+  readonly location: Source['name'];
+  readonly through?: 'scheduler';
+};
 
 const GROWTH_MS = 10_000;
 const POLL_MS = 500;
@@ -91,7 +99,10 @@ export async function openBackups(
   for (const note of spools.flatMap((spool) => describeLeftSpool(spool, ends))) onNote(note);
 
   const [failure] = failed;
-  if (failure !== undefined && views.length === 0) throw failure.error;
+  if (failure !== undefined && views.length === 0) {
+    for (const note of describeFailedDetour(failure)) onNote(note);
+    throw failure.error;
+  }
 
   const moments = views.length + failed.length > 1 ? wish.moments : [];
   const all = await Promise.all(views.map((view) => examine(view, moments, clock, signal)));
@@ -244,8 +255,8 @@ export async function readFromEither<T>(
   }
 }
 
-export function reportSource({ name, place, spool }: Source): SourceReport {
-  return { location: name, place, spool };
+export function reportSource({ name, place, spool, isServed }: Source): SourceReport {
+  return { location: name, place, spool, ...(isServed && { through: 'scheduler' }) };
 }
 
 export function isFaultOfLocation(error: unknown): boolean {

@@ -7,8 +7,14 @@ import { TICKET_HEADER } from '../../protocol/recovery/ticket.ts';
 import { BUCKET_CAPABILITIES } from '../../protocol/stores/capabilities.ts';
 import type { InitialSnapshot } from '../recovery/build-ports.ts';
 import { boundedStream } from './bounded-store.ts';
-import { GATEWAY_PATH, type GatewayCall, type GatewayFile, unframed } from './gateway-wire.ts';
-import { type ArchiveStore, ArchiveStoreError, PAGE_KEYS_MAX } from './store-port.ts';
+import { GATEWAY_PATH, type GatewayCall, type GatewayFile, gatewayQuery, unframed } from './gateway-wire.ts';
+import {
+  type ArchiveStore,
+  ArchiveStoreError,
+  type ListedObject,
+  type ListOptions,
+  PAGE_KEYS_MAX,
+} from './store-port.ts';
 
 export interface GatewayOptions {
   readonly transport: HttpTransport;
@@ -17,8 +23,11 @@ export interface GatewayOptions {
 }
 type Target = GatewayOptions & { readonly file: GatewayFile };
 
+/** Sends a call, and streams the payload of the response. */
+export type CallGateway = (call: GatewayCall, signal: AbortSignal) => AsyncIterable<Uint8Array>;
+
 /** A request fails if the scheduler sends nothing for this long. */
-const STALL_MS = 60_000;
+export const STALL_MS = 60_000;
 const ANSWER_BYTES_MAX = 1024 * 1024;
 
 const sizeSchema = z.number().nullable();
@@ -26,13 +35,14 @@ const listedSchema = z.object({
   key: z.string(),
   sizeBytes: z.number().optional(),
   storedAtMs: z.number().optional(),
+  unreadable: z.string().optional(),
 });
 const pageSchema = z.array(listedSchema);
 const descriptionSchema = z.object({ kind: z.enum(['file', 'archive']), sizeBytes: sizeSchema });
 
 /** Returns a read-only store that reads the cluster's archive through the scheduler. */
 export function gatewayArchive(options: GatewayOptions): ArchiveStore {
-  return storeOf({ ...options, file: 'archive' });
+  return gatewayStore('the archive', withTicket({ ...options, file: 'archive' }));
 }
 
 /** Opens the data of `--initial-snapshot` through the scheduler. Rejects with an {@link ArchiveStoreError}. */
@@ -40,33 +50,33 @@ export async function openGatewaySnapshot(
   options: GatewayOptions,
   signal: AbortSignal,
 ): Promise<InitialSnapshot> {
-  const target: Target = { ...options, file: 'initial-snapshot' };
-  const { kind, sizeBytes } = await ask(target, { kind: 'describe' }, descriptionSchema, signal);
-  if (kind === 'archive') return { kind, store: storeOf(target) };
-  return { kind, sizeBytes, bytes: stream(target, { kind: 'download' }, signal) };
+  const stream = withTicket({ ...options, file: 'initial-snapshot' });
+  const { kind, sizeBytes } = await ask(stream, { kind: 'describe' }, descriptionSchema, signal);
+  if (kind === 'archive') return { kind, store: gatewayStore('the archive at --initial-snapshot', stream) };
+  return { kind, sizeBytes, bytes: stream({ kind: 'download' }, signal) };
 }
 
-function storeOf(target: Target): ArchiveStore {
-  const place = target.file === 'archive' ? 'the archive' : 'the archive at --initial-snapshot';
+export function gatewayStore(place: string, stream: CallGateway): ArchiveStore {
   const refuse = (): Promise<never> =>
-    Promise.reject(new ArchiveStoreError('denied', `a member cannot change ${place}`));
+    Promise.reject(new ArchiveStoreError('denied', `${place} cannot be changed through the scheduler`));
   return {
     place,
-    // A member does not know what is behind the gateway, and each call crosses the network.
+    // A reader does not know what is behind the gateway, and each call crosses the network.
     capabilities: BUCKET_CAPABILITIES,
     put: refuse,
     remove: refuse,
     growing: null,
-    read: (key, { range = null, signal }) => stream(target, { kind: 'read', key, range }, signal),
+    read: (key, { range = null, signal }) => stream({ kind: 'read', key, range }, signal),
     head: async (key, signal) => {
-      const sizeBytes = await ask(target, { kind: 'head', key }, sizeSchema, signal);
+      const sizeBytes = await ask(stream, { kind: 'head', key }, sizeSchema, signal);
       return sizeBytes === null ? null : { key, sizeBytes };
     },
     async *list(prefix, options) {
       let after = options.after ?? null;
       for (let count = options.expected ?? PAGE_KEYS_MAX; ; count = PAGE_KEYS_MAX) {
-        const page = await ask(target, { kind: 'list', prefix, after, count }, pageSchema, options.signal);
-        yield* page;
+        const page = await ask(stream, { kind: 'list', prefix, after, count }, pageSchema, options.signal);
+        for (const object of page) yield asListed(object, options);
+
         if (page.length < count) return;
         after = page.at(-1)?.key ?? null;
       }
@@ -74,21 +84,32 @@ function storeOf(target: Target): ArchiveStore {
   };
 }
 
+function asListed(
+  { unreadable: why, ...object }: z.infer<typeof listedSchema>,
+  { marksUnreadable }: ListOptions,
+): ListedObject {
+  if (why === undefined) return object;
+
+  const unreadable = new ArchiveStoreError('denied', why);
+  if (marksUnreadable !== true) throw unreadable;
+  return { ...object, unreadable };
+}
+
 async function ask<T>(
-  target: Target,
+  stream: CallGateway,
   call: GatewayCall,
   schema: z.ZodType<T>,
   signal: AbortSignal,
 ): Promise<T> {
-  const { text } = await readBody(stream(target, call, signal), ANSWER_BYTES_MAX);
+  const { text } = await readBody(stream(call, signal), ANSWER_BYTES_MAX);
   const parsed = schema.safeParse(jsonOf(text));
   if (parsed.success) return parsed.data;
   throw new ArchiveStoreError('unavailable', `the scheduler’s response is invalid: ${responseExcerpt(text)}`);
 }
 
-function stream(target: Target, call: GatewayCall, signal: AbortSignal): AsyncIterable<Uint8Array> {
+function withTicket(target: Target): CallGateway {
   const limit = { place: target.access.schedulerUrl, clock: target.clock, callMsMax: STALL_MS };
-  return boundedStream(limit, signal, (within) => send(target, call, within));
+  return (call, signal) => boundedStream(limit, signal, (within) => send(target, call, within));
 }
 
 async function* send(
@@ -96,7 +117,7 @@ async function* send(
   call: GatewayCall,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const url = `${schedulerUrl}${GATEWAY_PATH}?file=${file}&call=${encodeURIComponent(JSON.stringify(call))}`;
+  const url = `${schedulerUrl}${GATEWAY_PATH}${gatewayQuery(file, call)}`;
   try {
     const headers = { [TICKET_HEADER]: ticket };
     const { status, body } = await transport.request({ method: 'GET', url, headers, signal });

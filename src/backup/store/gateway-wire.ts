@@ -5,13 +5,16 @@ import { ArchiveError } from '../errors.ts';
 import { ArchiveStoreError, isKey, PAGE_KEYS_MAX } from './store-port.ts';
 
 /*
- * Members have no credentials for the archive, so they read it through a gateway in the scheduler. A response is a
- * series of frames: kind (u8), payload length (u32, little-endian), payload. The last frame reports success or an
- * error, so that a reader can tell a damaged object from a broken connection. The reader may skip an object only if it
- * is damaged.
+ * Members have no credentials for the archive, and an operator may have none, so they read it through a gateway in the
+ * scheduler. A response is a series of frames: kind (u8), payload length (u32, little-endian), payload. The last frame
+ * reports success or an error, so that a reader can tell a damaged object from a broken connection. The reader may skip
+ * an object only if it is damaged.
  */
 
+/** For a member with a ticket. */
 export const GATEWAY_PATH = '/v1/recovery-source';
+/** For a command with a token. Its `file` is a backup location: `archive` or `copy`. */
+export const OBJECTS_PATH = '/v1/backup/objects';
 
 const key = z.string().refine(isKey);
 const byteCount = z.number().int().min(0);
@@ -20,7 +23,7 @@ export const gatewayFileSchema = z.enum(['archive', 'initial-snapshot']);
 export type GatewayFile = z.infer<typeof gatewayFileSchema>;
 
 /** The JSON in the query parameter `call`. `download` reads a snapshot. `head`, `read` and `list` read an archive. */
-export const gatewayCallSchema = z.discriminatedUnion('kind', [
+const gatewayCallSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('describe') }),
   z.object({ kind: z.literal('download') }),
   z.object({ kind: z.literal('head'), key }),
@@ -38,6 +41,18 @@ export const gatewayCallSchema = z.discriminatedUnion('kind', [
   }),
 ]);
 export type GatewayCall = z.infer<typeof gatewayCallSchema>;
+export type StoreCall = Extract<GatewayCall, { kind: 'head' | 'read' | 'list' }>;
+
+export function gatewayQuery(file: string, call: GatewayCall): string {
+  return `?file=${file}&call=${encodeURIComponent(JSON.stringify(call))}`;
+}
+
+/** Returns `undefined` unless the query has a valid call. */
+export function callInQuery(query: URLSearchParams): GatewayCall | undefined {
+  return gatewayCallSchema.safeParse(jsonOf(query.get('call') ?? '')).data;
+}
+
+export const FRAMES_HEADERS = { 'content-type': 'application/octet-stream', 'cache-control': 'no-store' };
 
 const FRAME = { data: 1, end: 2, error: 3 } as const;
 const HEADER_BYTES = 5;

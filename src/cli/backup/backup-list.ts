@@ -1,17 +1,16 @@
-import type { Command } from 'commander';
-import { describeChoice, describeFailure, describeLeads } from '../../backup/reading/backup-notes.ts';
+import { describeFailure, describeLeads } from '../../backup/reading/backup-notes.ts';
 import type { FailedLocation, Located } from '../../backup/reading/locations.ts';
 import { describeLostEnd, findLostEnd } from '../../backup/reading/lost-end.ts';
 import { type Backups, openBackups, reportSource, type Wish } from '../../backup/reading/open-backups.ts';
 import { type ArchiveSurvey, surveyArchive } from '../../backup/upkeep/survey.ts';
 import { CodedError, describeError } from '../../base/errors.ts';
 import { printable } from '../../base/printable-text.ts';
-import { findBackupSources } from '../../install/setup/backup-sources.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
 import type { Paint } from '../common/colours.ts';
 import { printNote, printResult } from '../common/output.ts';
 import type { ArchiveFlags } from './archive-flags.ts';
 import { renderSurvey } from './backup-table.ts';
+import { findSources, printChoice } from './read-backups.ts';
 
 export interface ListFlags extends ArchiveFlags {
   readonly all?: true;
@@ -25,9 +24,9 @@ interface Listing {
 const NEWEST: Wish = { moments: [{ target: { kind: 'head' } }], prefersFirst: true };
 
 /** Runs `etcd-mesos backup list`. It fails only if no location can be listed. */
-export async function listBackups(flags: ListFlags, command: Command): Promise<void> {
+export async function listBackups(flags: ListFlags): Promise<void> {
   const { signal } = new AbortController();
-  const sources = await findBackupSources(flags, command.getOptionValueSource('archive') === 'cli');
+  const sources = await findSources(flags);
   const notes: string[] = [];
   const onNote = (note: string): void => void notes.push(note);
 
@@ -37,12 +36,11 @@ export async function listBackups(flags: ListFlags, command: Command): Promise<v
     const lostEnd = await findLostEnd(backups, sources.bookmarks, signal);
     notes.push(...describeLeads(backups, 0), ...describeLostEnd(lostEnd));
 
-    const { chosen } = backups;
-    if (sources.locations.length > 1 || chosen.spool !== null) printNote(describeChoice(backups));
+    printChoice(backups, sources);
 
     const json = {
       ...toJson(listing),
-      source: reportSource(chosen),
+      source: reportSource(backups.chosen),
       notes: notes.length > 0 ? notes : undefined,
     };
     printResult(flags, json, (paint) => render(listing, notes, paint));

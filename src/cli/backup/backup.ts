@@ -9,6 +9,7 @@ import { paintFor } from '../common/colours.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 import { parsePath } from '../common/option-values.ts';
 import { printResult } from '../common/output.ts';
+import { addConnectionOptions } from '../common/scheduler-flags.ts';
 import { registerHistory } from '../history/history.ts';
 import { type ArchiveFlags, addArchiveOptions, WORK_DIR } from './archive-flags.ts';
 import { registerCopy } from './backup-copy.ts';
@@ -29,13 +30,13 @@ export function register(command: Command): void {
   registerHistory(command);
 
   command.commandsGroup('Inspect the archive:');
-  addArchiveOptions(command.command('list'))
+  addConnectionOptions(addArchiveOptions(command.command('list')))
     .description('List the full backups, and the revisions that can be restored')
     .option('--all', 'Look for missing segments in the whole log, however many requests that takes')
-    .action(async (flags: ListFlags, running: Command) => {
-      await (await import('./backup-list.ts')).listBackups(flags, running);
+    .action(async (flags: ListFlags) => {
+      await (await import('./backup-list.ts')).listBackups(flags);
     });
-  addArchiveOptions(command.command('show'))
+  addConnectionOptions(addArchiveOptions(command.command('show')))
     .description('Show the details of a full backup')
     .argument('<name>', 'Name of the full backup, as shown by `backup list`')
     .action(async (name: string, flags: ArchiveFlags) => {

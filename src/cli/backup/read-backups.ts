@@ -6,11 +6,29 @@ import {
   openBackups,
   type Wish,
 } from '../../backup/reading/open-backups.ts';
-import { findBackupSources } from '../../install/setup/backup-sources.ts';
+import { assert } from '../../base/assert.ts';
+import { findBackupSources, findServedSources } from '../../install/setup/backup-sources.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
+import type { HostSources } from '../../runtime/restore/restore-backups.ts';
 import { knownCircumstances } from '../common/advised-options.ts';
 import { printNote } from '../common/output.ts';
 import type { ArchiveFlags } from './archive-flags.ts';
+
+/** Lists where the running command looks. `archive` is absent if it knows only the scheduler. */
+export async function findSources(flags: ArchiveFlags): Promise<HostSources> {
+  const { sourceOf, reachScheduler } = knownCircumstances();
+  if (flags.archive !== undefined)
+    return await findBackupSources(flags, sourceOf?.('archive') === 'cli', reachScheduler);
+
+  assert(reachScheduler !== undefined, 'a command without a scheduler needs --archive');
+  return await findServedSources(await reachScheduler());
+}
+
+/** Says on stderr what is read, unless that is simply the only location. */
+export function printChoice(backups: Backups, { locations }: HostSources): void {
+  const { spool, isServed } = backups.chosen;
+  if (locations.length > 1 || spool !== null || isServed) printNote(describeChoice(backups));
+}
 
 /** Opens the backups for a command whose output is data, and says on stderr what it reads. */
 export async function readBackups<T>(
@@ -20,12 +38,11 @@ export async function readBackups<T>(
   use: (backups: Backups) => Promise<T>,
 ): Promise<T> {
   try {
-    const sources = await findBackupSources(flags, knownCircumstances().sourceOf?.('archive') === 'cli');
+    const sources = await findSources(flags);
     const backups = await openBackups(sources, wish, { onNote: printNote, signal });
 
-    const { spool, positions } = backups.chosen;
-    if (sources.locations.length > 1 || spool !== null) printNote(describeChoice(backups));
-    for (const note of describeLeads(backups, positions[0]?.epoch ?? 0)) printNote(note);
+    printChoice(backups, sources);
+    for (const note of describeLeads(backups, backups.chosen.positions[0]?.epoch ?? 0)) printNote(note);
 
     const lostEnd = await findLostEnd(backups, sources.bookmarks, signal);
     for (const note of describeLostEnd(lostEnd)) printNote(note);

@@ -188,8 +188,8 @@ async function restore(
   output: RestoreRequest['output'],
   onNote: (note: string) => void,
 ): Promise<BackupsOutcome> {
-  const [{ findBackupSources }, { membersIn }, { restoreBackups }, { interruptible }] = await Promise.all([
-    import('../../install/setup/backup-sources.ts'),
+  const [{ findSources }, { membersIn }, { restoreBackups }, { interruptible }] = await Promise.all([
+    import('./read-backups.ts'),
     import('../../backup/recovery/data-directory.ts'),
     import('../../runtime/restore/restore-backups.ts'),
     import('../../runtime/restore/interruptible.ts'),
@@ -197,7 +197,7 @@ async function restore(
 
   const { epoch, raiseBy, method, etcd, etcdutl, owner } = flags;
   const target = parseTarget(flags.to);
-  const sources = await findBackupSources(flags, command.getOptionValueSource('archive') === 'cli');
+  const sources = await findSources(flags);
   const request: BackupsRequest = {
     ...{ target, sources, epoch, output, raiseBy, method, owner },
     isDefaultTarget: command.getOptionValueSource('to') === 'default',

@@ -5,6 +5,7 @@ import { needOf, tokenPlaceholder } from '../../protocol/api/command-needs.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { placeFlagsOf } from '../../protocol/stores/place-options.ts';
 import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
+import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 
 /* Adds to the commands that we print the options without which they would not run, or would reach another cluster. */
 
@@ -22,6 +23,8 @@ export interface Circumstances {
   /** The role that the scheduler grants this user. Absent if no scheduler has said it. */
   readonly role?: string;
   readonly view?: Pick<PublishedView, 'framework' | 'scheduler' | 'archive' | 'tls'>;
+  /** Set if a scheduler may read the backups for this command. It always returns the same client. */
+  readonly reachScheduler?: (() => Promise<SchedulerClient>) | undefined;
   /** Whether the directory or the server is that of `backup follow`. */
   readonly isFollower?: boolean;
   /** Where options are changed, unless the directory or the view tells. */

@@ -1,7 +1,10 @@
 import { statSync } from 'node:fs';
 import { type Command, Option } from 'commander';
+import { OperatorError } from '../../base/errors.ts';
+import { hideCredentials } from '../../base/hide-credentials.ts';
 import { OPTION_HEADINGS } from '../../protocol/options/option-headings.ts';
 import { variableOf } from '../../protocol/options/options.ts';
+import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { noteCircumstances } from './advised-options.ts';
 import { dcosMode } from './dcos-mode.ts';
@@ -9,6 +12,7 @@ import { type DirectoryPart, optionOf, partsForFollower, useOf } from './directo
 import { isOpen, offer, RowOption, rowsOf } from './option-rows.ts';
 import { printNote } from './output.ts';
 import { admitOverrides, overridesIn, tokenOverrides } from './overrides.ts';
+import { type ConnectionFlags, connect, noteConnection } from './scheduler-flags.ts';
 
 /* With a cluster's directory, a command takes from there what neither a flag nor a variable has set. */
 
@@ -94,6 +98,8 @@ async function takePart(
   switch (part) {
     case 'archive':
       return await (await loadLocations()).takeArchive(command, directory);
+    case 'backups':
+      return await takeBackups(command, directory);
     case 'drill-archive':
       return await (await loadLocations()).takeDrillArchive(command, directory);
     case 'two-locations':
@@ -112,6 +118,34 @@ async function takePart(
     case 'proxy':
       return [];
   }
+}
+
+/** Looking for the scheduler may take seconds, so that waits until a location cannot be read. */
+async function takeBackups(command: Command, directory: string | undefined): Promise<readonly string[]> {
+  const isNamed = !isOpen(command, 'scheduler') || !isOpen(command, 'tokenFile');
+  if (isNamed && directory === undefined) noteConnection(command.opts<ConnectionFlags>());
+
+  const hasToken = Boolean(process.env['ETCD_MESOS_API_TOKEN']);
+  const hasScheduler = isNamed || hasToken || directory !== undefined || dcosMode() !== null;
+
+  let client: Promise<SchedulerClient> | undefined;
+  const reachScheduler = (): Promise<SchedulerClient> => {
+    client ??= connectLate(command, directory);
+    return client;
+  };
+  if (hasScheduler) noteCircumstances({ reachScheduler });
+
+  return await (await loadLocations()).takeArchive(command, directory, hasScheduler);
+}
+
+async function connectLate(command: Command, directory: string | undefined): Promise<SchedulerClient> {
+  const [override] = directory === undefined ? [] : await takeConnection(command, directory);
+  if (override !== undefined && isTyped(command)) {
+    const message = `--config ${directory} may be another cluster than ${hideCredentials(override)}`;
+    throw new OperatorError(message, { hint: 'Unset that variable, or type its value.', exitCode: 2 });
+  }
+
+  return await connect(command.opts<ConnectionFlags>());
 }
 
 async function takeConnection(command: Command, directory: string): Promise<readonly string[]> {

@@ -6,7 +6,9 @@ export type DirectoryPart =
   | 'connection'
   /** The archive's location. The key and credentials of the named location, if it is one of the cluster's own. */
   | 'archive'
-  /** The same, if there is an archive. ETCD_MESOS_ARCHIVE counts only where no scheduler names the archive. */
+  /** Like `archive`. If this machine cannot read it, also the `connection`, so that the scheduler reads it. */
+  | 'backups'
+  /** Like `archive`, if there is one. ETCD_MESOS_ARCHIVE counts only where no scheduler names the archive. */
   | 'drill-archive'
   /** The key and credentials of each of the two arguments, if it is one of the cluster's own locations. */
   | 'two-locations'
@@ -36,7 +38,7 @@ const unlessArchiveIsTyped: DirectoryUse = (command) => [
   command.getOptionValueSource('archive') === 'cli' ? 'archive' : 'connection',
 ];
 const unlessSnapshot = (command: Command): readonly DirectoryPart[] =>
-  command.getOptionValue('snapshot') ? [] : ['archive'];
+  command.getOptionValue('snapshot') ? [] : [command.getOptionValue('endpoints') ? 'archive' : 'backups'];
 
 /** A row also holds for the subcommands that have none of their own. */
 export const DIRECTORY_USES: Readonly<Record<string, DirectoryUse>> = {
@@ -66,6 +68,10 @@ export const DIRECTORY_USES: Readonly<Record<string, DirectoryUse>> = {
   'backup follow': 'whole',
   'backup now': ['connection'],
   'backup status': ['connection'],
+  'backup list': ['backups'],
+  'backup show': ['backups'],
+  'backup log': ['backups'],
+  'backup diff': ['backups'],
   'backup get': unlessSnapshot,
   'backup undo': (command) => [
     'etcd-access',
@@ -73,7 +79,7 @@ export const DIRECTORY_USES: Readonly<Record<string, DirectoryUse>> = {
     ...unlessSnapshot(command),
   ],
   'backup copy': ['two-locations'],
-  restore: (command) => [command.getOptionValue('intoCluster') ? 'connection' : 'archive'],
+  restore: (command) => [command.getOptionValue('intoCluster') ? 'connection' : 'backups'],
   recovery: unlessArchiveIsTyped,
   'recovery get': [],
   drill: ['connection'],
@@ -96,7 +102,7 @@ export function partsForFollower(
   if (path === 'backup now' || path === 'backup status') return ['follower'];
   if (path === 'drill run' && !command.getOptionValue('live')) return ['no-scheduler', 'drill-archive'];
 
-  return parts;
+  return parts.map((part) => (part === 'backups' ? 'archive' : part));
 }
 
 /** Returns the words after `etcd-mesos`, such as `backup list`. */

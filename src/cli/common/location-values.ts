@@ -35,14 +35,19 @@ import { overridesIn } from './overrides.ts';
 
 type Overrides = readonly string[];
 
-export async function takeArchive(command: Command, directory: string | undefined): Promise<Overrides> {
+/** @param hasScheduler whether a scheduler can say where the backups are */
+export async function takeArchive(
+  command: Command,
+  directory: string | undefined,
+  hasScheduler = false,
+): Promise<Overrides> {
   const overrides = await offerArchive(command, directory);
   if (command.getOptionValue('archive') !== undefined) return overrides;
 
   if (directory !== undefined)
     throw new SetupError('directory-incomplete', `the options in ${directory} name no archive`);
   const missing = rowsOf(command).find(({ isNeeded }) => isNeeded);
-  return missing === undefined
+  return missing === undefined || hasScheduler
     ? []
     : command.error(`error: required option '${missing.flags}' not specified`);
 }

@@ -116,17 +116,18 @@ export function etcdPasswordOption(description: string): Option {
   return new Option('--etcd-password-file <file>', description).argParser(parsePath);
 }
 
+/** Lets the commands that we print reach the same scheduler. */
+export function noteConnection({ scheduler, tokenFile }: ConnectionFlags): void {
+  noteCircumstances({ scheduler: unlessFoundAnyway(scheduler), tokenFile });
+}
+
 /** Call this once in a command, because the token file may be a pipe. */
-export async function connect(
-  { scheduler, tokenFile }: ConnectionFlags,
-  ifAbsent?: Message,
-): Promise<SchedulerClient> {
+export async function connect(flags: ConnectionFlags, ifAbsent?: Message): Promise<SchedulerClient> {
   const { createSchedulerClient, followerRoute } = await import('../../runtime/http/scheduler-client.ts');
-  noteCircumstances({
-    scheduler: unlessFoundAnyway(scheduler),
-    tokenFile,
-    configuration: { kind: 'scheduler-flags' },
-  });
+  noteConnection(flags);
+  noteCircumstances({ configuration: { kind: 'scheduler-flags' } });
+
+  const { scheduler, tokenFile } = flags;
   const token = await tokenOf(tokenFile);
   const { directory, isFollower } = knownCircumstances();
   const target = (await dcosMode()?.route()) ?? (isFollower ? followerRoute(scheduler) : scheduler);

@@ -10,6 +10,7 @@ import type { DrillReport } from '../../protocol/api/drill-report.ts';
 import { TLS_PATHS } from '../../protocol/api/tls.ts';
 import { PLACE_OPTIONS } from '../../protocol/stores/place-options.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
 import { type ArchiveFlags, addArchiveOptions } from '../backup/archive-flags.ts';
 import { paintFor } from '../common/colours.ts';
 import { confirm } from '../common/confirm.ts';
@@ -165,7 +166,9 @@ async function runOnCopy(invocation: Invocation): Promise<void> {
     archive !== undefined && (api === null || command.getOptionValueSource('archive') === 'cli');
   const source = flags.empty === true ? ('empty' as const) : { ...access, ...(isNamed && { archive }) };
   const { runDrillsOnCopy } = await import('../../runtime/drills/run-drills.ts');
-  await runDrillsOnCopy(api, { source, size, etcdBinary, within }, { drills, ...begin(invocation) });
+  await runDrillsOnCopy(api, { source, size, etcdBinary, within }, { drills, ...begin(invocation) }).finally(
+    endDespiteHungFiles,
+  );
 }
 
 /** From here on, a signal ends the drill in good order. */

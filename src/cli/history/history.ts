@@ -165,7 +165,7 @@ function registerUndo(undo: Command): void {
         parseClusterId,
       ),
   );
-  addFollowerExample(addEndpointOptions(addConnectionOptions(undo)), 'undo')
+  addFollowerExample(addEndpointOptions(undo), 'undo')
     .addHelpText(
       'after',
       '\nExit code: 0 on success, 1 if the undo is refused, declined or unfinished, or if an object is left out as harmful, stays marked for deletion or is deleted again, 2 for invalid input.',
@@ -187,7 +187,7 @@ function registerUndo(undo: Command): void {
 }
 
 function addScope(command: Command, otherwise?: string): Command {
-  addArchiveOptions(command).argument(
+  addConnectionOptions(addArchiveOptions(command)).argument(
     '[key]',
     ['One key, with --prefix the start of the keys, or with -n an object such as cm/flags', otherwise ?? []]
       .flat()

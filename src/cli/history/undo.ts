@@ -18,6 +18,7 @@ import type { LatestDeletion } from '../../undo/summary/latest.ts';
 import { runSnapshotUndo, runUndo } from '../../undo/undo.ts';
 import { UndoError } from '../../undo/undo-error.ts';
 import { progressOn } from '../backup/progress.ts';
+import { noteCircumstances } from '../common/advised-options.ts';
 import { Questions } from '../common/confirm.ts';
 import { prettyJson, printLine } from '../common/output.ts';
 import { connect } from '../common/scheduler-flags.ts';
@@ -75,7 +76,10 @@ async function openTarget(scope: GivenScope, flags: UndoFlags): Promise<UndoTarg
 
   const { to, epoch, snapshot } = flags;
   const repetition = repetitionOf(scope, flags, { to, epoch, snapshot: snapshot && shownLocation(snapshot) });
-  return await openScheduledTarget(await connect(flags), repetition, flags.etcdPasswordFile);
+  const api = await connect(flags);
+  noteCircumstances({ reachScheduler: () => Promise.resolve(api) });
+
+  return await openScheduledTarget(api, repetition, flags.etcdPasswordFile);
 }
 
 async function undoInto(target: UndoTarget, scope: GivenScope, typed: UndoFlags): Promise<Report | null> {

@@ -21,8 +21,11 @@ export interface AuditEntry {
   readonly details?: object | undefined;
 }
 
-/** `routine`: reads, and refusals of a valid token. `stranger`: refusals of a caller without a valid token. */
-export type Audit = (entry: AuditEntry, kind: 'change' | 'routine' | 'stranger') => void;
+/**
+ * `routine`: reads, and refusals of a valid token. `bulk`: the same, but its repetitions are left out. `stranger`:
+ * refusals of a caller without a valid token.
+ */
+export type Audit = (entry: AuditEntry, kind: 'change' | 'routine' | 'bulk' | 'stranger') => void;
 
 export const CLAIM_CHARS_MAX = 120;
 const REQUEST_CHARS_MAX = 200;
@@ -55,6 +58,8 @@ const printable = (text: string | undefined): string | undefined =>
 
 /** How many different `routine` entries are stored in a day, and how many `stranger` entries. */
 const DAILY_ENTRIES_MAX = 20;
+/** How often a `bulk` entry that is repeated goes to the scheduler's log. */
+const BULK_MS = 60_000;
 
 /**
  * Writes every request to the scheduler's log, and every change to the stored audit log. The stored log is short, so
@@ -67,13 +72,27 @@ export function createAudit(parts: {
 }): Audit {
   const { clock, log, append } = parts;
   let today = { day: 0, routine: new Set<string>(), stranger: new Set<string>() };
+  let bulk = { minute: 0, logged: new Set<string>() };
+
+  const isRepeated = (entry: AuditEntry): boolean => {
+    const minute = Math.floor(clock.monotonicMs() / BULK_MS);
+    if (minute !== bulk.minute) bulk = { minute, logged: new Set() };
+
+    const key = JSON.stringify(entry);
+    const wasLogged = bulk.logged.has(key);
+    if (bulk.logged.size < DAILY_ENTRIES_MAX) bulk.logged.add(key);
+    return wasLogged;
+  };
+
   return (entry, kind) => {
+    if (kind === 'bulk' && isRepeated(entry)) return;
+
     log.info('audit', { ...entry });
     const atMs = clock.wallMs();
     if (kind !== 'change') {
       const day = Math.floor(atMs / DAY_MS);
       if (day !== today.day) today = { day, routine: new Set(), stranger: new Set() };
-      const [stored, key] = [today[kind], JSON.stringify(entry)];
+      const [stored, key] = [kind === 'stranger' ? today.stranger : today.routine, JSON.stringify(entry)];
       if (stored.has(key) || stored.size >= DAILY_ENTRIES_MAX) return;
       stored.add(key);
     }

@@ -51,9 +51,10 @@ export function guardOf(
     else context.res = refusal;
     const isChange = route.method !== 'get' && route.access !== 'proxy' && route.isRoutine !== true;
     const isKnown = token !== undefined || refusal === null;
+    const usualKind = route.isBulk === true ? 'bulk' : 'routine';
     gate.audit(
       auditEntryOf(context, context.res.status, route.query),
-      isKnown ? (refusal === null && isChange ? 'change' : 'routine') : 'stranger',
+      isKnown ? (refusal === null && isChange ? 'change' : usualKind) : 'stranger',
     );
   };
 }
@@ -91,7 +92,10 @@ function refusalOf(
     );
   }
   const needsPrivacy =
-    issuesCertificate || policy.tls === 'required' || (policy.tls === 'closed' && access === 'read');
+    issuesCertificate ||
+    policy.tls === 'required' ||
+    (policy.tls === 'closed' && access === 'read') ||
+    (policy.tls !== 'open' && access === 'data');
   if (!needsPrivacy || isPrivate(context)) return null;
   const hint =
     'Use https:// with the same port, and replace the token if others can read this network. ' +

@@ -32,6 +32,8 @@ export interface ApiRoute {
   readonly access: Access;
   /** Marks a POST that programs repeat all the time. The audit log treats it like a read. */
   readonly isRoutine?: true;
+  /** Marks a GET of which one command sends thousands. The log gets few of them. */
+  readonly isBulk?: true;
   readonly about: string;
   /**
    * The query parameters that a non-GET route accepts. Defaults to none. Any other parameter is rejected, so that a

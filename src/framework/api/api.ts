@@ -18,6 +18,7 @@ import { type Gate, mayReadSecrets } from './api-guard.ts';
 import { healthRoutes, type Liveness, livenessRoute } from './api-health.ts';
 import { type MonitoringSource, monitoringRoutes } from './api-monitoring.ts';
 import { type MoveSource, moveRoutes } from './api-move.ts';
+import { type ObjectSource, objectsRoute } from './api-objects.ts';
 import { planRoutes } from './api-plans.ts';
 import { podRoutes } from './api-pods.ts';
 import { type RecoverySource, recoveryRoutes } from './api-recovery.ts';
@@ -45,6 +46,7 @@ export interface ApiOptions
     EndpointSource,
     MonitoringSource,
     MoveSource,
+    ObjectSource,
     PageSource,
     RecoverySource,
     TlsSource {
@@ -75,6 +77,7 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
     scaleRoute(options),
     ...spaceRoutes(options),
     ...backupRoutes(options),
+    objectsRoute(options),
     ...recoveryRoutes(options),
     ...moveRoutes(options),
     undoRoute,

@@ -1,13 +1,14 @@
 import { TLS_KEY } from '../../backup/format/object-keys.ts';
+import { answerFromStore, jsonBytes } from '../../backup/store/gateway-answer.ts';
 import {
+  callInQuery,
+  FRAMES_HEADERS,
   framed,
   type GatewayCall,
   type GatewayFile,
-  gatewayCallSchema,
   gatewayFileSchema,
 } from '../../backup/store/gateway-wire.ts';
-import { type ArchiveStore, type ListedObject, partsOf } from '../../backup/store/store-port.ts';
-import { jsonOf } from '../../base/body.ts';
+import { partsOf } from '../../backup/store/store-port.ts';
 import { describeError } from '../../base/errors.ts';
 import type { HttpRequest, HttpResponse } from '../../base/ports.ts';
 import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
@@ -43,7 +44,7 @@ export function createGateway(parts: GatewayParts): Gateway {
   return async ({ url, headers, isPlain, signal }) => {
     const query = new URL(url).searchParams;
     const file = gatewayFileSchema.safeParse(query.get('file')).data;
-    const call = gatewayCallSchema.safeParse(jsonOf(query.get('call') ?? '')).data;
+    const call = callInQuery(query);
     if (file === undefined || call === undefined)
       return refusal(400, 'the query parameter file or call is invalid');
     if ('key' in call && call.key.startsWith(TLS_KEY))
@@ -59,12 +60,7 @@ export function createGateway(parts: GatewayParts): Gateway {
       if (isPlain === true && !servesPlain(seat)) return refusal(403, 'this request needs HTTPS');
       if (opened?.ticket !== ticket)
         opened = { ticket, source: await openSource(parts, record, file, signal) };
-      const body = framed(answer(opened.source, call, signal));
-      return {
-        status: 200,
-        headers: { 'content-type': 'application/octet-stream', 'cache-control': 'no-store' },
-        body,
-      };
+      return { status: 200, headers: FRAMES_HEADERS, body: framed(answer(opened.source, call, signal)) };
     } catch (error) {
       return refusal(error instanceof TicketError ? 403 : 503, describeError(error));
     }
@@ -97,28 +93,10 @@ async function* answer(
     yield* source.read(signal);
   } else if (source.kind === 'file' || call.kind === 'download') {
     throw new Error(`the ${source.kind} does not support the call ${call.kind}`);
-  } else if (call.kind === 'read') {
-    yield* source.store.read(call.key, call.range === null ? { signal } : { range: call.range, signal });
-  } else if (call.kind === 'head') {
-    yield jsonBytes((await source.store.head(call.key, signal))?.sizeBytes ?? null);
   } else {
-    yield jsonBytes(await pageOf(source.store, call, signal));
+    yield* answerFromStore(source.store, call, signal);
   }
 }
-
-async function pageOf(
-  store: ArchiveStore,
-  { prefix, after, count }: GatewayCall & { kind: 'list' },
-  signal: AbortSignal,
-): Promise<readonly ListedObject[]> {
-  const page: ListedObject[] = [];
-  for await (const object of store.list(prefix, { after: after ?? '', expected: count, signal })) {
-    if (page.push(object) === count) break;
-  }
-  return page;
-}
-
-const jsonBytes = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
 
 function refusal(status: number, error: string): HttpResponse {
   return { status, headers: { 'content-type': 'application/json' }, body: partsOf(jsonBytes({ error })) };

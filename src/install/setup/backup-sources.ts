@@ -19,9 +19,11 @@ import {
   readArchiveKey,
 } from '../../runtime/archive/archive-place.ts';
 import { openDirectoryArchiveStore } from '../../runtime/archive/directory-archive-store.ts';
+import { findDetour, findServedLocations } from '../../runtime/archive/scheduler-detour.ts';
 import { BOOKMARK_DIRECTORY, placeOf, SPOOL_DIRECTORY } from '../../runtime/archive/scheduler-places.ts';
 import { defaultFollowerStateDir } from '../../runtime/follower/follower-config.ts';
 import { readFollowerState } from '../../runtime/follower/follower-state.ts';
+import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import type { HostSources } from '../../runtime/restore/restore-backups.ts';
 import { isDirectory } from '../../runtime/scheduler/config-file.ts';
@@ -47,8 +49,13 @@ const clock = runningClock(createSystemClock());
 /**
  * Lists where a command must look for the cluster's writes. Call `endDespiteHungFiles` after they have been opened.
  * @param isTyped whether `--archive` is on the command line. The command then reads no other location.
+ * @param reachScheduler is called only for a location that this machine cannot read
  */
-export async function findBackupSources(given: Given, isTyped: boolean): Promise<HostSources> {
+export async function findBackupSources(
+  given: Given,
+  isTyped: boolean,
+  reachScheduler?: () => Promise<SchedulerClient>,
+): Promise<HostSources> {
   const { first, second, unnamed, isOwnFirst, stateDir, spoolKeyFile } = await readConfigured(given, isTyped);
 
   const spellings = [first.archive, path.resolve(first.archive)];
@@ -70,6 +77,19 @@ export async function findBackupSources(given: Given, isTyped: boolean): Promise
     spools.push({ directory, isFollowers: each !== stateDir, continues, open });
   }
 
+  const sourceOf = (
+    name: Located['name'],
+    location: ArchiveLocation,
+    silenceMs: number | null,
+  ): LocationSource => ({
+    name,
+    place: location.archive,
+    silenceMs,
+    open: (signal) => openArchiveToRead(location, signal),
+    findDetour:
+      reachScheduler && (async () => await findDetour(await reachScheduler(), name, location, clock)),
+  });
+
   // A location that an operator has named is waited for, however long that takes.
   const loneSilenceMs = isOwnFirst && !isTyped ? LONG_SILENCE_MS : null;
   const locations: HostSources['locations'] =
@@ -90,6 +110,12 @@ export async function findBackupSources(given: Given, isTyped: boolean): Promise
     ),
     unnamed: unnamed.map((location) => sourceOf('second', location, SILENCE_MS)),
   };
+}
+
+/** For a command that knows only the scheduler. */
+export async function findServedSources(api: SchedulerClient): Promise<HostSources> {
+  const locations = await findServedLocations(api, clock);
+  return { locations, spools: [], bookmarks: [], clock, rememberedIds: [], newArchiveIds: [], unnamed: [] };
 }
 
 async function readConfigured(given: Given, isTyped: boolean): Promise<Configured> {
@@ -129,14 +155,6 @@ async function readConfigured(given: Given, isTyped: boolean): Promise<Configure
   // A follower's state knows the first location by this spelling.
   const first: ArchiveLocation = { ...given, archive: placeOf(given.archive, options).archive };
   return { ...own, first, second, unnamed: [] };
-}
-
-function sourceOf(
-  name: Located['name'],
-  location: ArchiveLocation,
-  silenceMs: number | null,
-): LocationSource {
-  return { name, place: location.archive, silenceMs, open: (signal) => openArchiveToRead(location, signal) };
 }
 
 /** A state directory that cannot be read is named along with its spool. */

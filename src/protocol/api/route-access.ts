@@ -8,6 +8,8 @@ export const ROLES_FOR = {
   operate: ['operate', 'destroy'],
   /** Can lose or roll back data. */
   destroy: ['destroy'],
+  /** Shows all data, as it is and as it was. */
+  data: ['destroy'],
   /** Issues a certificate, which opens all data. */
   certificate: ['destroy'],
   /** Issues a proxy's certificate. */
@@ -21,6 +23,7 @@ export const USUAL_ACCESS = { GET: 'status', POST: 'operate' } as const;
 /** The other routes, and the command that cannot do without each. The API's guard and our advice both go by this. */
 export const RESTRICTED_ROUTES = {
   'GET /v1/audit': { access: 'read', command: null },
+  'GET /v1/backup/objects': { access: 'data', command: null },
   'GET /v1/diagnostics': { access: 'read', command: /^diagnostics\b/ },
   'GET /v1/move-in/largest-key': { access: 'read', command: null },
   'GET /v1/recoveries/:id': { access: 'read', command: null },

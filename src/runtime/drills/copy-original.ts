@@ -8,6 +8,8 @@ import { drillSettingsOf } from './drill-settings.ts';
 export interface Original extends DrillSettings {
   /** The cluster's status, or `null` if there is no scheduler. The settings are then the defaults. */
   readonly view: PublishedView | null;
+  /** Reads the backups if this machine cannot. */
+  readonly api?: SchedulerClient;
 }
 
 /** Rejects with a `SchedulerClientError`. */
@@ -18,5 +20,5 @@ export async function readOriginal(api: SchedulerClient | null): Promise<Origina
   }
 
   const view = await api.view();
-  return { ...(await api.read('/v1/state/drill-settings', drillSettingsSchema)), view };
+  return { ...(await api.read('/v1/state/drill-settings', drillSettingsSchema)), view, api };
 }

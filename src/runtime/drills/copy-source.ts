@@ -2,16 +2,27 @@ import { createReadStream, createWriteStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { isDamage } from '../../backup/errors.ts';
+import { ArchiveError, isDamage } from '../../backup/errors.ts';
 import type { Archive } from '../../backup/log/archive.ts';
+import { describeFailedDetour, describeWay } from '../../backup/reading/backup-notes.ts';
+import {
+  type FailedLocation,
+  LONG_SILENCE_MS,
+  type LocationSource,
+  lookAtLocation,
+  type OpenLocation,
+} from '../../backup/reading/locations.ts';
 import { restoreAsRecovery } from '../../backup/restore/recovery-restore.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import { checkSnapshotFile, readSnapshotFile } from '../../backup/restore/snapshot-check.ts';
 import { describeError, hintOf } from '../../base/errors.ts';
 import { command, joinMessages, sentences } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
+import { runningClock } from '../../base/running-clock.ts';
 import { isPath } from '../../protocol/stores/store-kinds.ts';
 import { type ArchiveLocation, openArchiveToRead } from '../archive/archive-place.ts';
+import { findDetour } from '../archive/scheduler-detour.ts';
+import { createSystemClock } from '../machine/clock.ts';
 import { createWorkDirectory, withRestoreErrors } from '../machine/local-work-directory.ts';
 import { CopyError } from './copy-error.ts';
 import { planWholeRestore } from './copy-holes.ts';
@@ -26,6 +37,8 @@ import type { Original } from './copy-original.ts';
 export interface CopySource {
   /** For example `the archive s3://bucket/etcd`. */
   readonly text: string;
+  /** Continues `text`, if the data is not read directly. */
+  readonly way?: string;
   /** Whether this is the cluster's archive, or a copy of it. */
   readonly hasOwnData: boolean;
   /** The expected size of the database. */
@@ -49,30 +62,55 @@ export async function findSource(
   if (location === undefined) return null;
   const place = printable(location);
   const isOwn = request.snapshot === undefined && location === original.archive?.archive;
-  const unreadable = (cause: unknown): never => {
+  const unreadable = (cause: unknown, more: readonly string[] = []): never => {
     signal.throwIfAborted();
     const what = isOwn ? 'the cluster’s archive' : 'the data for the drill cluster';
     const ways = 'Name the data with --archive or --snapshot, or run the drill with --empty.';
-    throw new CopyError('source-unreadable', `cannot read ${what} at ${place}: ${describeError(cause)}`, {
+    const message = [`cannot read ${what} at ${place}: ${describeError(cause)}`, ...more].join('; ');
+    throw new CopyError('source-unreadable', message, {
       cause,
       hint: joinMessages([hintOf(cause, ''), ways].filter(Boolean), ' '),
     });
   };
   const isArchive = request.snapshot === undefined;
-  if (!isArchive || (isPath(location) && (await stat(location).catch(unreadable)).isFile())) {
+  if (!isArchive || (!isOwn && isPath(location) && (await stat(location).catch(() => null))?.isFile())) {
     return await fromFile(location, signal).catch(unreadable);
   }
+
   const known = isOwn ? withoutUndefined(original.archive ?? {}) : {};
   const given = { ...known, ...withoutUndefined(request), archive: location };
-  const archive = await openArchiveToRead(given, signal).catch(unreadable);
-  const expectedId = original.view?.archive?.id ?? archive.id;
-  if (request.archive === undefined && archive.id !== expectedId) {
-    unreadable(new Error(`on this machine, it holds archive ${archive.id} instead of ${expectedId}`));
-  }
-  return await withDamageErrors(
-    archive,
-    async () => await fromArchive(archive, { ...original, isOwn }, signal),
-  );
+  const look = await lookAtArchive(given, original, request.archive !== undefined, signal);
+  if ('error' in look) return unreadable(look.error, describeFailedDetour(look));
+
+  const { archive } = look;
+  const source = await withDamageErrors(archive, () => fromArchive(archive, { ...original, isOwn }, signal));
+  return { ...source, way: printable(describeWay(look)) };
+}
+
+/** @param isNamed whether the operator has named the location. Otherwise it must have the scheduler's archive. */
+async function lookAtArchive(
+  location: ArchiveLocation,
+  { view, api }: Original,
+  isNamed: boolean,
+  signal: AbortSignal,
+): Promise<OpenLocation | FailedLocation> {
+  const clock = runningClock(createSystemClock());
+
+  const open = async (within: AbortSignal): Promise<Archive> => {
+    const archive = await openArchiveToRead(location, within);
+    const expectedId = view?.archive?.id ?? archive.id;
+    if (isNamed || archive.id === expectedId) return archive;
+    throw new ArchiveError('other-archive', `it holds archive ${archive.id} instead of ${expectedId}`);
+  };
+
+  const source: LocationSource = {
+    name: 'first',
+    place: location.archive,
+    silenceMs: isNamed ? null : LONG_SILENCE_MS,
+    open,
+    findDetour: api && (() => findDetour(api, 'first', location, clock)),
+  };
+  return await lookAtLocation(source, clock, signal);
 }
 
 function withoutUndefined(fields: object): Partial<ArchiveLocation> {

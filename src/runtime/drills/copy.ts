@@ -75,7 +75,7 @@ export async function prepareCopy(
   try {
     await assertRoom(within, shapeOf(source?.sizeBytes ?? 0));
     void watchRoom(within, ended);
-    if (source !== null) note(`copying ${source.text} (${formatBytes(source.sizeBytes)})`);
+    if (source !== null) note(`copying ${source.text} (${formatBytes(source.sizeBytes)})${source.way ?? ''}`);
     const data = source && (await inspect(await source.copyTo(directory.path, note), source, etcd.version));
     const shape = shapeOf(data?.sizeBytes ?? 0);
     // The log after the last full backup may have made the database much larger.

@@ -27,6 +27,11 @@ export interface SchedulerClient {
   text(path: string): Promise<string>;
   /** Sends a GET request and parses the JSON response. */
   read<T>(path: string, schema: z.ZodType<T>): Promise<T>;
+  /**
+   * Sends one of many GET requests, and streams the response body. It has no timeout. `unreachable` and `not-ready` mean
+   * that another try may succeed.
+   */
+  stream(path: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /** Sends a POST request and returns the response body. */
   post(path: string, body: unknown): Promise<string>;
   /** Rejects if the scheduler would refuse a POST request because of the token. An older scheduler does not tell. */
@@ -208,9 +213,46 @@ export function createSchedulerClient(
     text,
     read,
     post,
+    stream: createStreams(channel, route, tokenError),
     assertAllowed: async (path) => void (await send({ method: 'OPTIONS', path, body: null })),
     view: readView,
     offers: async () => await read('/v1/debug/offers', debugOffersSchema),
+  };
+}
+
+function createStreams(
+  channel: () => Promise<ApiChannel>,
+  route: SchedulerRoute,
+  tokenError: Error | undefined,
+): SchedulerClient['stream'] {
+  /** Finding the channel takes a request of its own, so it is kept until something fails. */
+  let kept: Promise<ApiChannel> | null = null;
+
+  return async function* (path, signal) {
+    try {
+      kept ??= channel();
+      const { http, base, token, problem } = await kept;
+      if (problem !== null) throw problem;
+
+      const headers = { ...route.headers(token), [OPERATOR_HEADER]: operatorName() };
+      const { status, body } = await http.request({ method: 'GET', url: base + path, headers, signal });
+      if (status === 200) return yield* body;
+      if (tokenError !== undefined && (status === 401 || status === 403)) throw tokenError;
+
+      const { text } = await readBody(body, RESPONSE_BYTES_MAX);
+      const refusal = errorIn(route, { method: 'GET', path, body: null }, { status, body: text });
+      throw status >= 502 ? new SchedulerClientError('not-ready', refusal.message) : refusal;
+    } catch (error) {
+      signal.throwIfAborted();
+      kept = null;
+
+      if (error instanceof TrustError) throw new SchedulerClientError(TRUST_CODES[error.code], error.message);
+      if (!(error instanceof HttpTransportError)) throw error;
+      throw new SchedulerClientError(
+        'unreachable',
+        `cannot read from ${route.base}: ${reasonOf(error.cause)}`,
+      );
+    }
   };
 }
 

@@ -86,8 +86,8 @@ export async function restoreBackups(
   const backups = await openBackups(sources, { moments: [{ target, epoch }] }, control);
   if (request.isDefaultTarget) await assertNewestIsMeant(backups, sources, control.signal);
 
-  const { name, spool } = backups.chosen;
-  if (name === 'second' || spool !== null) control.onNote(describeChoice(backups));
+  const { name, spool, isServed } = backups.chosen;
+  if (name === 'second' || spool !== null || isServed) control.onNote(describeChoice(backups));
 
   const lostEnd = await findLostEnd(backups, sources.bookmarks, control.signal);
   for (const note of describeLostEnd(lostEnd)) control.onNote(note);

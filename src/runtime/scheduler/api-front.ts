@@ -185,6 +185,7 @@ function activeApiOf(
         throw new ArchiveError('missing', 'the scheduler is starting');
       },
     }),
+    backups: () => source?.scheduler()?.serveBackups,
     certificates: () => source?.scheduler()?.certificates ?? null,
     reports: async () => (await source?.scheduler()?.reports()) ?? [],
     largestKey: () => source?.scheduler()?.snapshot().record?.move?.rehearsal?.largestKey,
