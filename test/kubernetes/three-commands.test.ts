@@ -1,10 +1,11 @@
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, type TestContext, test } from 'vitest';
 import { isInPrivateMachine } from '../../scripts/kubernetes/machine.ts';
 import { lineOf } from '../../src/base/shell-quote.ts';
 import { type PublishedView, publishedViewSchema } from '../../src/protocol/api/view.ts';
 import { expectNoKeyServed } from '../agent-files.ts';
+import { createOperator } from '../cli/operator.ts';
 import { lacksZooKeeper, skipUnless } from '../needs.ts';
 import { until } from '../wait.ts';
 import { type DcosShell, LATER_AGENT, openDcosShell } from './dcos-shell.ts';
@@ -45,6 +46,7 @@ test('three commands give a closed, backed-up etcd and a running pod on open sou
   await expectClosedToNeighbour(shell, view);
   await expectNoKeyServed(dcos.mesos, view);
   expect(view.safety?.codes).toContain('agent-files-open');
+  await expectUndoByOperator(context, shell);
   await type('dcos etcd backup now');
 
   const host = view.members[0]?.hostname;
@@ -60,6 +62,22 @@ test('three commands give a closed, backed-up etcd and a running pod on open sou
     return health.state === 'healthy' && members.some(({ hostname }) => hostname === 'later');
   });
 });
+
+/** The operator is not root, has no mount, and has a copy of the configuration directory. */
+async function expectUndoByOperator(context: TestContext, { home, archive, type }: DcosShell): Promise<void> {
+  await type('dcos kubectl create configmap flags --from-literal=colour=green');
+  await type('dcos kubectl delete configmap flags');
+
+  // Both are the settings of the stand-in for `dcos`, which a real operator has a copy of.
+  await type('chmod o+w bin/changes; chmod o+x "$(dirname "$(dcos config show core.ssl_verify)")"');
+  const { prefix } = createOperator(context, archive, [join(home, 'etcd')]);
+  const backup = (words: string): Promise<string> =>
+    type(`${lineOf(prefix)} dcos etcd backup ${words} --object cm/default/flags --config etcd 2>&1`);
+
+  await until('the deletion', STEP_MS_MAX, async () => (await backup('log --edits')).includes('deleted'));
+  expect(await backup('undo --yes')).toContain('through the scheduler');
+  expect(await type('dcos kubectl get configmap flags -o yaml')).toContain('colour: green');
+}
 
 /** `nobody` is the user of most services on DC/OS. */
 async function expectClosedToNeighbour(

@@ -17,8 +17,11 @@ export interface ObjectSource {
   readonly backups?: () => ServeBackups | undefined;
 }
 
-/** Each read holds a piece of its object in memory. One command has up to 25 at once. */
-export const READS_MAX = 64;
+/**
+ * One command has up to 25 reads at once. Each holds a piece of its object in memory, and may take one of the 64
+ * connections over which a standby forwards all requests.
+ */
+export const READS_MAX = 48;
 
 /** Lets a command read the backups without access of its own. See `gateway-wire.ts` for the format. */
 export function objectsRoute({ view, backups }: ObjectSource): ApiRoute {

@@ -137,7 +137,7 @@ async function forward(
       deadline.cancel();
       onEnd();
     }
-    return new Response(hasBody ? streamOf(answer, clock, deadline.cancel, onEnd) : null, {
+    return new Response(hasBody ? streamOf(answer, raw.signal, clock, deadline.cancel, onEnd) : null, {
       status: answer.status,
       headers: endToEnd(new Headers({ ...answer.headers })),
     });
@@ -166,6 +166,7 @@ function legOf(
 /** Streams the response body. Aborts if the active scheduler stalls or the client stops reading. */
 function streamOf(
   answer: HttpResponse,
+  clientGone: AbortSignal,
   clock: Clock,
   cancel: () => void,
   onEnd: () => void,
@@ -195,7 +196,9 @@ function streamOf(
           controller.enqueue(piece.value);
         } catch (error) {
           close();
-          controller.error(error);
+          // The server prints the stack of each error, and a reader of the backups often leaves early.
+          if (clientGone.aborted) controller.close();
+          else controller.error(error);
         } finally {
           silence.signal.removeEventListener('abort', cancel);
           silence.release();

@@ -2,6 +2,7 @@ import { EPOCHS_PREFIX } from '../../backup/format/object-keys.ts';
 import { boundedStream } from '../../backup/store/bounded-store.ts';
 import { type CallGateway, gatewayStore, STALL_MS } from '../../backup/store/gateway-client.ts';
 import { gatewayQuery, OBJECTS_PATH, unframed } from '../../backup/store/gateway-wire.ts';
+import { keepingLog, readRest } from '../../backup/store/kept-log.ts';
 import {
   type ArchiveStore,
   ArchiveStoreError,
@@ -38,7 +39,7 @@ export function schedulerStore(
     );
 
   const store = gatewayStore(place, (call, signal) => withRetries(() => send(call, signal), clock, signal));
-  return { ...store, read: (key, options) => readResuming(store, key, options) };
+  return keepingLog({ ...store, read: (key, options) => readResuming(store, key, options) });
 }
 
 /** Repeats a call while the scheduler is away or busy, unless some of its response has been passed on. */
@@ -77,26 +78,20 @@ async function* withRetries(
 async function* readResuming(
   store: ArchiveStore,
   key: string,
-  { range, signal }: ReadOptions,
+  options: ReadOptions,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  let rest = range;
-  let offset = range?.offset ?? 0;
+  let doneBytes = 0;
 
   for (;;) {
     try {
-      for await (const part of store.read(key, { ...(rest && { range: rest }), signal })) {
-        offset += part.length;
+      for await (const part of readRest(store, key, options, doneBytes)) {
+        doneBytes += part.length;
         yield part;
       }
       return;
     } catch (error) {
       // Any other object may have been replaced meanwhile.
       if (!(error instanceof BrokenResponse && key.startsWith(EPOCHS_PREFIX))) throw error;
-
-      const end = rest === undefined ? (await store.head(key, signal))?.sizeBytes : rest.offset + rest.length;
-      if (end === undefined) throw new ArchiveStoreError('not-found', `${key} is gone from ${store.place}`);
-      if (end <= offset) return;
-      rest = { offset, length: end - offset };
     }
   }
 }

@@ -54,6 +54,7 @@ const LEAST_ROLE: Readonly<Record<string, Role>> = {
   'GET /v1/move-in/largest-key': 'read',
   'GET /v1/audit': 'read',
   'GET /v1/diagnostics': 'read',
+  'GET /v1/backup/objects': 'destroy',
   'POST /v1/recover': 'destroy',
   'POST /v1/restore': 'destroy',
   'POST /v1/old-disks/:seat/discard': 'destroy',
@@ -120,7 +121,12 @@ describe('a closed cluster', () => {
     const token = { authorization: 'Bearer single' };
     for (const tls of ['closed', 'required'] as const) {
       const { passes } = apiWith({ tls });
-      for (const request of ['GET /v1/space', 'POST /v1/tls/issue', 'POST /v1/tls/proxy']) {
+      for (const request of [
+        'GET /v1/space',
+        'GET /v1/backup/objects',
+        'POST /v1/tls/issue',
+        'POST /v1/tls/proxy',
+      ]) {
         expect(await passes(request, FAR, token)).toBe(false);
         expect(await passes(request, NEAR, { ...token, [FORWARDED_BY]: 'http://127.0.0.1:2' })).toBe(false);
       }
