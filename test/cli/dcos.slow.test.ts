@@ -3,12 +3,9 @@ import { command, messageFields, sentences } from '../../src/base/message.ts';
 import { defaultSchedulerUrl } from '../../src/cli/common/scheduler-flags.ts';
 import { progressView } from '../../src/cli/operations/scheduler-restart.ts';
 import { adminRouterRoute } from '../../src/runtime/http/admin-router.ts';
+import { tokenIn } from '../../src/runtime/http/api-token.ts';
 import { configuredCluster, configuredService } from '../../src/runtime/http/dcos-settings.ts';
-import {
-  createSchedulerClient,
-  type SchedulerClient,
-  tokenIn,
-} from '../../src/runtime/http/scheduler-client.ts';
+import { createSchedulerClient, type SchedulerClient } from '../../src/runtime/http/scheduler-client.ts';
 import { type ApiServer, startApiServer } from '../../src/runtime/scheduler/api-server.ts';
 import { apiOf } from '../framework/api/api-fixture.ts';
 import { OUTLOOK, viewWith } from '../framework/sample-recovery.ts';

@@ -97,7 +97,7 @@ export async function tokenOverrides(command: Command, tokenFile: string): Promi
 
 /** Resolves with `null` if the file cannot be read, or is a pipe, which only the command itself may read. */
 async function peekToken(file: string): Promise<string | null> {
-  const { readToken } = await import('../../runtime/http/scheduler-client.ts');
+  const { readToken } = await import('../../runtime/http/api-token.ts');
   try {
     return statSync(file).isFile() ? await readToken(file) : null;
   } catch {

@@ -156,7 +156,7 @@ export async function printAnswer(
 async function tokenOf(
   file: string | undefined,
 ): Promise<Pick<SchedulerClientOptions, 'token' | 'tokenFile' | 'tokenError'>> {
-  const { readToken, tokenIn } = await import('../../runtime/http/scheduler-client.ts');
+  const { readToken, tokenIn } = await import('../../runtime/http/api-token.ts');
   if (file === undefined) return { token: tokenIn(process.env) };
   try {
     return { token: await readToken(file), tokenFile: file };

@@ -2,7 +2,7 @@ import { hostname, userInfo } from 'node:os';
 import pRetry from 'p-retry';
 import type * as z from 'zod';
 import { readBody } from '../../base/body.ts';
-import { CodedError, describeError, hasCode, hintOf } from '../../base/errors.ts';
+import { CodedError, hasCode, hintOf } from '../../base/errors.ts';
 import { command, joinMessages, type Message, readHint, readMessage, sentences } from '../../base/message.ts';
 import { HttpTransportError } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
@@ -11,8 +11,6 @@ import { partsSchema } from '../../protocol/api/message-parts.ts';
 import { type DebugOffers, debugOffersSchema } from '../../protocol/api/offer-report.ts';
 import { FOLLOWER_HEADER, ROLE_HEADER } from '../../protocol/api/token-header.ts';
 import { type PublishedView, publishedViewSchema } from '../../protocol/api/view.ts';
-import { secretProblem } from '../../text/secret-text.ts';
-import { readTextFile } from '../machine/text-file.ts';
 import { type ApiChannel, directChannel } from './api-channel.ts';
 import { TrustError } from './api-trust.ts';
 import { createHttpTransport, type HttpTransportOptions, reasonOf } from './http-transport.ts';
@@ -267,37 +265,6 @@ interface ApiRequest {
   readonly method: 'GET' | 'POST' | 'OPTIONS';
   readonly path: string;
   readonly body: string | null;
-}
-
-/** Reads the API token. Rejects with a {@link SchedulerClientError} (`token-unreadable`) on failure. */
-export async function readToken(file: string): Promise<string> {
-  let token: string;
-  try {
-    token = (await readTextFile(file)).trim();
-  } catch (cause) {
-    throw unreadable(file, describeError(cause), cause);
-  }
-  const problem = secretProblem(token, 'header');
-  if (problem !== null) throw unreadable(file, `it ${problem}`, undefined);
-  return token;
-}
-
-/** Returns the API token in ETCD_MESOS_API_TOKEN, or `null` if the variable is unset or empty. */
-export function tokenIn(environment: Readonly<Record<string, string | undefined>>): string | null {
-  const token = environment['ETCD_MESOS_API_TOKEN']?.trim() ?? '';
-  if (token === '') return null;
-  const problem = secretProblem(token, 'header');
-  if (problem === null) return token;
-  throw new SchedulerClientError('token-unreadable', `ETCD_MESOS_API_TOKEN ${problem}`, {
-    hint: 'The variable must contain only the scheduler’s API token.',
-  });
-}
-
-function unreadable(file: string, reason: string, cause: unknown): SchedulerClientError {
-  return new SchedulerClientError('token-unreadable', `the token file ${file} cannot be used: ${reason}`, {
-    cause,
-    hint: 'The file must contain only one token from the scheduler’s --api-token-file or --api-roles-file.',
-  });
 }
 
 /** Sends a request. Retries only if it is certain that the scheduler did not receive the request. */
