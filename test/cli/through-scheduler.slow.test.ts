@@ -1,5 +1,6 @@
 import { copyFileSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, type TestContext, test } from 'vitest';
+import type { ApiOptions } from '../../src/framework/api/api.ts';
 import { openArchiveToRead } from '../../src/runtime/archive/archive-place.ts';
 import { readOriginal } from '../../src/runtime/drills/copy-original.ts';
 import { findSource } from '../../src/runtime/drills/copy-source.ts';
@@ -27,7 +28,7 @@ async function unmountedSite(context: TestContext) {
   const archive = await openArchiveToRead({ archive: site.path('server'), keyFile }, never);
   const view = sampleView({ archive: sampleArchive({ place, id: 'a1', archivedRevision: '20' }) });
   const url = await serveBackups(context, view, { archive });
-  return { site, place, keyFile, view, url, scheduler: `--scheduler=${url}` };
+  return { site, place, keyFile, archive, view, url, scheduler: `--scheduler=${url}` };
 }
 
 test('the history is the same through the scheduler, and one line names the way', async (context) => {
@@ -71,6 +72,36 @@ test('dcos etcd needs only a token', async (context) => {
 
   expect(code).toBe(0);
   expect(JSON.parse(stdout)).toMatchObject({ source: { location: 'first', through: 'scheduler' } });
+});
+
+test('the scheduler reads a bucket without credentials here, but not its namesake on another server', async (context) => {
+  const { site, archive, url: s3Endpoint } = await unmountedSite(context);
+  const place = 's3://bucket/etcd';
+
+  const settings = { ...(await readOriginal(null)), archive: { archive: place, s3Endpoint } };
+  const drills = (() => ({ settings })) as unknown as NonNullable<ApiOptions['drills']>;
+  const view = sampleView({ archive: sampleArchive({ place }) });
+  const url = await serveBackups(context, view, { archive }, { drills });
+
+  const environment = {
+    HOME: site.path('home'),
+    AWS_EC2_METADATA_DISABLED: 'true',
+    ETCD_MESOS_API_TOKEN: TOKEN,
+  };
+  const listAt = (server: string) =>
+    runCli(
+      ['backup', 'list', `--scheduler=${url}`, `--archive=${place}`, `--s3-endpoint=${server}`],
+      environment,
+    );
+
+  expect(await listAt(s3Endpoint)).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('is used through'),
+  });
+  expect(await listAt(url)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('it has other backups'),
+  });
 });
 
 test('a restore to a file goes through the scheduler, but a verification does not', async (context) => {

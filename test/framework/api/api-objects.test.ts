@@ -39,7 +39,12 @@ async function served(context: TestContext, changes: Changes = {}) {
   await archive.store.put(KEY, DATA, put);
 
   const changed = { ...archive, store: { ...archive.store, ...changes.store } };
-  const url = await serveBackups(context, sampleView(changes.view), { archive: changed }, changes.audit);
+  const url = await serveBackups(
+    context,
+    sampleView(changes.view),
+    { archive: changed },
+    { audit: changes.audit },
+  );
   const api = createSchedulerClient(url, { token: TOKEN });
   return { archive, url, api, store: schedulerStore(api, PLACE, clock) };
 }

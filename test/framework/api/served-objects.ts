@@ -21,7 +21,10 @@ export async function serveBackups(
   context: TestContext,
   view: PublishedView,
   archives: Partial<Record<PlaceName, Archive>>,
-  audit?: ApiOptions['gate']['audit'],
+  {
+    audit,
+    ...others
+  }: { readonly audit?: ApiOptions['gate']['audit'] | undefined } & Pick<ApiOptions, 'drills'> = {},
 ): Promise<string> {
   const places = Object.entries(archives).map(([name, whole]) => ({
     name: name as PlaceName,
@@ -34,6 +37,7 @@ export async function serveBackups(
     { secret: WEAK_TOKEN, name: 'bob', role: 'operate' },
   ] as const;
   const api = apiOf(view, {
+    ...others,
     backups: () => serve,
     gate: gateOf(null, { configured: 'roles', tokens }, audit),
   });
