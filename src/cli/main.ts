@@ -6,7 +6,7 @@ import { markAsError } from '../runtime/log/journal.ts';
 import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 import { COMMANDS, DCOS_COMMANDS, groupOf } from './commands.ts';
 import { knownCircumstances, noteCircumstances } from './common/advised-options.ts';
-import { acceptDirectory, applyDirectory } from './common/directory-defaults.ts';
+import { acceptDirectory, applyDirectory, hasTypedConnection } from './common/directory-defaults.ts';
 import { pathOf } from './common/directory-uses.ts';
 import { warnOfRepetitions } from './common/repeated-options.ts';
 import { fail, surviveLostOutput } from './fatal-errors.ts';
@@ -91,8 +91,8 @@ function directoryOf(command: Command): string | undefined {
   const isTaken = (name: string): boolean => command.getOptionValueSource(name) === 'config';
   const { config, scheduler, tokenFile, archive } = command.opts<Partial<Record<string, string>>>();
   const mayNeedScheduler = /^backup (list|show|log|get|diff)$/.test(pathOf(command));
-  const isNamed = ['scheduler', 'tokenFile'].some((name) => command.getOptionValueSource(name) === 'cli');
-  const opensOnlyArchive = archive !== undefined && (mayNeedScheduler ? !isNamed : scheduler === undefined);
+  const opensOnlyArchive =
+    archive !== undefined && (mayNeedScheduler ? !hasTypedConnection(command) : scheduler === undefined);
   const needsNoToken = knownCircumstances().isFollower === true && tokenFile === undefined;
   const isFromThere = opensOnlyArchive
     ? ['archive', 'keyFile'].some(isTaken)

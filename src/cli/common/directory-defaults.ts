@@ -120,11 +120,15 @@ async function takePart(
   }
 }
 
+export function hasTypedConnection(command: Command): boolean {
+  return ['scheduler', 'tokenFile'].some((name) => command.getOptionValueSource(name) === 'cli');
+}
+
 /** Looking for the scheduler may take seconds, so that waits until a location cannot be read. */
 async function takeBackups(command: Command, directory: string | undefined): Promise<readonly string[]> {
-  const isNamed = !isOpen(command, 'scheduler') || !isOpen(command, 'tokenFile');
-  if (isNamed && directory === undefined) noteConnection(command.opts<ConnectionFlags>());
+  if (hasTypedConnection(command) && directory === undefined) noteConnection(command.opts<ConnectionFlags>());
 
+  const isNamed = !isOpen(command, 'scheduler') || !isOpen(command, 'tokenFile');
   const hasToken = Boolean(process.env['ETCD_MESOS_API_TOKEN']);
   const hasScheduler = isNamed || hasToken || directory !== undefined || dcosMode() !== null;
 
