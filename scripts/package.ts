@@ -16,7 +16,8 @@ import { openDcos } from './package/run-dcos.ts';
 import { openSite } from './package/site.ts';
 
 const USAGE = `Usage: npm run package -- --assets URL [--image NAME] [--output DIR] [--config DIR]
-                          [--archive LOCATION] [--kubernetes DIR] [--kubernetes-name NAME] [--secrets DIR] [--publish]
+                          [--archive LOCATION] [--user NAME] [--kubernetes DIR] [--kubernetes-name NAME] [--secrets DIR]
+                          [--publish]
        npm run package -- --check FILE
 
 Builds the DC/OS packages, with the options of a configuration directory as their defaults.
@@ -26,6 +27,7 @@ See docs/dcos.md and docs/kubernetes.md.
   --image NAME      the container image; default: <host and path of the URL>/etcd-mesos:<version>
   --output DIR      the output directory; default: .cache/package
   --config DIR      the configuration directory, which is created if it does not exist; default: ~/etcd
+  --user NAME       the user of a new directory's tasks, which a cluster with a secret store needs
   --archive LOCATION  where a new directory's cluster stores its backups: a directory that all agents have
                     mounted, or s3://bucket/prefix; in a terminal, it is asked for
   --kubernetes DIR  prepare Kubernetes too, from the programs in this directory; once it has been prepared,
@@ -56,6 +58,7 @@ async function run(): Promise<string> {
       output: text,
       config: text,
       archive: text,
+      user: text,
       kubernetes: text,
       'kubernetes-name': text,
       secrets: text,
@@ -97,7 +100,10 @@ async function run(): Promise<string> {
 
   const dcos = values.publish === true ? openDcos(process.env) : null;
   const client = inputs === null ? 'other' : 'kubernetes';
-  const site = await openSite({ directory: config, archive: values.archive, client }, dcos);
+  const site = await openSite(
+    { directory: config, archive: values.archive, user: values.user, client },
+    dcos,
+  );
   const kubernetes = inputs && { ...inputs, options: await prepareKubernetes(choice, site, dcos) };
 
   const first = await chooseKubernetes(config);

@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process';
+import { userInfo } from 'node:os';
 import { variableOf } from '../src/protocol/options/options.ts';
 
 /* A new cluster or archive needs each unsafe choice typed (rule D1). Tests of other things type them with this. */
@@ -12,7 +13,8 @@ const FOR_SCHEDULER = {
   tls: 'off',
   archive: 'none',
   [ALLOW_DEFECTS]: 'true',
-  ...(process.getuid?.() === 0 && { user: 'root' }),
+  // Only root can give members their own ID, and that ID cannot enter a test's private folder.
+  user: userInfo().username,
 };
 
 /** Adds the unsafe choice for each of these options that the scheduler does not get otherwise. */

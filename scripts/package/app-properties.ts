@@ -62,7 +62,7 @@ export const APP_PROPERTIES: Properties = {
   'scheduler.user': {
     description:
       'User that the scheduler runs as, and that owns its keys on the agents. A delivery of the keys creates it. ' +
-      'Default: service.user.',
+      'Default: service.user, or else nobody.',
     ...OPTIONS.user.kind.schema,
   },
   'scheduler.standby': {

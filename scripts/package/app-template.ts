@@ -1,3 +1,4 @@
+import { SHARED_USER } from '../../src/protocol/member-user.ts';
 import {
   environmentLines,
   SCHEDULER_IMAGE,
@@ -43,7 +44,7 @@ export function appTemplate(): string {
   return `{
   "id": "${name}",
   "args": ["scheduler"],
-  "user": "${valueOr('scheduler.user', setting('service.user'))}",
+  "user": "${valueOr('scheduler.user', valueOr('service.user', SHARED_USER))}",
   "cpus": ${setting('scheduler.cpus')},
   "mem": ${setting('scheduler.mem')},
   "instances": ${when('scheduler.standby', '2')}${unless('scheduler.standby', '1')},

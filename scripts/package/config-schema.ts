@@ -1,3 +1,4 @@
+import { OWN_USER } from '../../src/protocol/member-user.ts';
 import { DEFAULT_KEEP } from '../../src/protocol/options/archive-options.ts';
 import { neededDiskMb } from '../../src/protocol/options/disk-and-memory.ts';
 import { SCHEMES } from '../../src/protocol/stores/store-kinds.ts';
@@ -28,7 +29,7 @@ export function configSchema(): JsonSchema {
         .filter(([key]) => splitKey(key)[0] === section)
         .map(([key, property]) => [splitKey(key)[1], property]),
     );
-    const required = section === 'service' ? { required: ['name', 'user'] } : {};
+    const required = section === 'service' ? { required: ['name'] } : {};
     return [section, { description, type: 'object', additionalProperties: false, properties, ...required }];
   });
   return {
@@ -64,6 +65,9 @@ function rules(): readonly JsonSchema[] {
       `Use scheduler.mem instead of etcd.mem to give the scheduler more than ${SCHEDULER_MEM_MB} MiB.`,
       has('etcd.mem', { not: { maximum: SCHEDULER_MEM_MB } }),
     ),
+    forbid(`Set scheduler.user too, because ${OWN_USER} is no user that a scheduler can run as.`, {
+      allOf: [has('service.user', { enum: [OWN_USER] }), { not: isChanged('scheduler.user') }],
+    }),
     diskRule('node.disk'),
     diskRule('etcd.disk-limit'),
   ];

@@ -3,6 +3,7 @@ import path from 'node:path';
 import { ownUserOf } from '../../src/install/keys/users.ts';
 import { serviceOf } from '../../src/install/setup/systemd.ts';
 import { settingsOf } from '../../src/install/start/changes.ts';
+import { OWN_USER } from '../../src/protocol/member-user.ts';
 import { directoriesIn } from '../../src/protocol/options/directory-options.ts';
 import { type JsonObject, merge } from '../../src/runtime/dcos/package-template.ts';
 import { type KubernetesChoice, saveKeysOf, USUAL_NAME } from './kubernetes-choice.ts';
@@ -106,10 +107,12 @@ export function kubernetesOptionsOf(
     // A node knows the usual folders.
     ...keyFolders.flatMap((folder) => (!folder || folder.startsWith('/etc/etcd-mesos') ? [] : folder)),
   ];
+  // With a secret store no delivery creates a user, and `init` has asked for one.
+  const user = onAgents ? ownUserOf(name) : setup.options.user;
   return {
     kubernetes: hiding(
       secret,
-      merge(onAgents ? { kubernetes: { user: ownUserOf(name) } } : {}, controlPlane),
+      merge(user === null || user === OWN_USER ? {} : { kubernetes: { user } }, controlPlane),
     ),
     'kubernetes-node': hiding(secret, nodes),
   };

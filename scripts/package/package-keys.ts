@@ -1,4 +1,5 @@
 import { DEFAULT_CLUSTER_SIZE } from '../../src/protocol/identifiers.ts';
+import { OWN_USER } from '../../src/protocol/member-user.ts';
 import { LOG_MB } from '../../src/protocol/options/disk-and-memory.ts';
 import { OPTIONS, type OptionKey } from '../../src/protocol/options/options.ts';
 import { PACKAGE_ZK_PATH } from '../../src/protocol/options/package-app.ts';
@@ -44,8 +45,9 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
     key: 'service.user',
     property: {
       description:
-        'User that the members run as, and the scheduler unless scheduler.user is set. It must exist on the agents.',
-      default: 'nobody',
+        'User that the members run as, and the scheduler unless scheduler.user is set. It must exist on the agents. ' +
+        `With ${OWN_USER}, the members start as root, and at once take an ID that only this cluster has. That is the ` +
+        'default for a new cluster, and an existing one keeps its user.',
     },
   },
   principal: {

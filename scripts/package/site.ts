@@ -34,12 +34,14 @@ export interface SiteRequest {
   readonly directory: string;
   /** The backup location of a new directory. */
   readonly archive: string | undefined;
+  /** The option `user` of a new directory. */
+  readonly user?: string | undefined;
   readonly client: Facts['client'];
 }
 
 /** Creates the directory if there is none. Rejects if the attached cluster has a service that does not belong to it. */
 export async function openSite(request: SiteRequest, dcos: Dcos | null): Promise<Site> {
-  const { directory, archive } = request;
+  const { directory, archive, user } = request;
   const isNew = !existsSync(directory) || readdirSync(directory).length === 0;
   if (isNew) await createSite(request, dcos);
 
@@ -48,6 +50,8 @@ export async function openSite(request: SiteRequest, dcos: Dcos | null): Promise
     throw new Error(
       `${directory} has another backup location. Leave out --archive, or edit its options.json.`,
     );
+  if (user !== undefined && user !== site.setup.options.user)
+    throw new Error(`${directory} has another user. Leave out --user, or edit its options.json.`);
   if (dcos !== null) assertFitsCluster(site, dcos);
 
   // Without --publish, nothing has shown that the attached cluster is the one that has the service.
@@ -82,7 +86,10 @@ async function readSite(directory: string): Promise<Site> {
   return { setup, options, usesStore: !settingsOf(options)['scheduler.secrets_directory'] };
 }
 
-async function createSite({ directory, archive, client }: SiteRequest, dcos: Dcos | null): Promise<void> {
+async function createSite(
+  { directory, archive, user, client }: SiteRequest,
+  dcos: Dcos | null,
+): Promise<void> {
   if (dcos !== null && installedApp(dcos, 'etcd') !== undefined) {
     const adopt = ['etcd-mesos', 'init', '--adopt', 'etcd', '--run-with', 'dcos', '--config', directory];
     throw new Error(
@@ -93,7 +100,12 @@ async function createSite({ directory, archive, client }: SiteRequest, dcos: Dco
   }
 
   await assertUnused(directory);
-  const given = { archive: archiveOf(archive ?? (await askForArchive(directory))) };
+  const typed = givenOptions({
+    argv: user === undefined ? [] : [`--user=${user}`],
+    environment: {},
+    file: null,
+  });
+  const given = { ...typed, archive: archiveOf(archive ?? (await askForArchive(directory))) };
   const runWith = dcos !== null && hasSecretStore(dcos) ? 'dcos-secret-store' : 'dcos';
   const facts: Facts = { runWith, client, dataSize: DEFAULT_DATA_SIZE };
   const setup = await createDirectory(directory, { ...facts, given }, assertFitsPackage);

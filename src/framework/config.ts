@@ -1,8 +1,11 @@
 import type { FrameworkInfo } from '../mesos/wire.ts';
 import type { DrillSettings } from '../protocol/api/drill-routes.ts';
 import { API_LABEL } from '../protocol/api/endpoint-view.ts';
+import { accountOf } from '../protocol/member-user.ts';
 import type { Deployment } from '../protocol/options/package-app.ts';
 import type { PlacementConstraint } from '../protocol/options/placement-constraint.ts';
+import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
+import type { Seat } from '../protocol/record/seat.ts';
 import type { Spec } from '../reconcile/observation.ts';
 
 /** The scheduler configuration, built from the options at startup. Its only secrets are credentials in tarball URIs. */
@@ -47,7 +50,7 @@ export interface PlacementRules {
 export interface FrameworkConfig {
   /** Must be unique per cluster, because the name is used to label reservations and to find an existing cluster. */
   readonly name: string;
-  /** The operating system user that the tasks run as. */
+  /** The user that is assumed for seats of which neither the state nor Mesos tells one. */
   readonly user: string;
   readonly role: string;
   /**
@@ -125,10 +128,23 @@ export interface ImageArtifact {
  */
 export type BootstrapMode = 'auto' | 'adopt' | 'restore' | 'new';
 
+/** Returns the user of a seat, or of the next seats if the record is given in its place. */
+export function userOf(
+  { user }: Pick<Seat, 'user'>,
+  { firstUser }: Pick<ClusterRecord, 'firstUser'>,
+  config: FrameworkConfig,
+): string {
+  return user ?? firstUser ?? config.user;
+}
+
 /** Builds the FrameworkInfo to register with. The Mesos connection adds the framework ID and the cluster's label. */
-export function frameworkInfoOf(config: FrameworkConfig): FrameworkInfo {
+export function frameworkInfoOf(
+  config: FrameworkConfig,
+  record: Pick<ClusterRecord, 'user' | 'firstUser'>,
+): FrameworkInfo {
   return {
-    user: config.user,
+    // Mesos keeps the user with which a framework first registered, but each task names its own.
+    user: accountOf(userOf(record, record, config)),
     name: config.name,
     roles: [config.role],
     failover_timeout: config.failoverTimeoutMs / 1000,

@@ -9,6 +9,7 @@ import {
   type ObservedArchive,
   type Stray,
 } from '../reconcile/observation.ts';
+import { withUser } from './adoption/cluster-user.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import { type LateSeatSearch, withLateSeats } from './adoption/late-seats.ts';
 import { withForgotten, withSeatsFromOffers, withSeatToRead } from './adoption/seats-found-in-offers.ts';
@@ -110,7 +111,9 @@ export function createObserver(parts: ObserverParts): Observer {
         monotonicMs: runningMs,
       };
       const completed = withLateSeats(archiving.claimed(current), parts.lateSeats?.found ?? [], correction);
-      const { record, state } = recordAsSeen(completed, correction);
+      const { record: corrected, state } = recordAsSeen(completed, correction);
+      // A seat that has just been found may be the first to name the cluster's user.
+      const record = withUser(corrected, config.spec.user);
       const offered = { ...correction, record, forgotten: withForgotten(forgotten, before, record) };
       const members = watch.views();
       const strays = straysOf(offers, record);

@@ -166,7 +166,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
 
   const mesos = new MesosDriver({
     ports,
-    frameworkInfo: frameworkInfoOf(config.framework),
+    frameworkInfo: () => frameworkInfoOf(config.framework, keeper.current),
     record: () => keeper.current,
     mayRegisterAgain: () => !hasReleasedAll(keeper.current),
     onEvent: (event) => {

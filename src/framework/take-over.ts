@@ -4,6 +4,7 @@ import { isUninstalling } from '../protocol/record/cluster-record.ts';
 import { withOptions } from '../reconcile/commands/uninstall-commands.ts';
 import { newTlsRecord } from '../reconcile/tls/wanted-state.ts';
 import { withArchivedEpoch } from './adoption/archived-epoch.ts';
+import { withDefaultUser, withUser } from './adoption/cluster-user.ts';
 import {
   type FirstStart,
   type FirstStartPorts,
@@ -33,6 +34,12 @@ export interface TakeOverInput {
   readonly archiving: Pick<Archiving, 'assertNoArchive'>;
 }
 
+interface Start extends FirstStart {
+  readonly reason: string;
+  /** `undefined` if it could not be read. */
+  readonly firstUser: string | undefined;
+}
+
 /**
  * Loads or creates the cluster record at startup. The record is then stored with a new, higher generation. Resolves
  * with `uninstalled` if the service has already been uninstalled.
@@ -41,8 +48,9 @@ export async function takeOver(input: TakeOverInput, signal: AbortSignal): Promi
   const start = await startOf(input, signal);
   input.monitor.onStartWait(null);
   if (start === null) return 'uninstalled';
-  const { record, text, reason } = start;
+  const { text, reason, firstUser } = start;
   const { config, ports, keeper, firstStartCheck, monitor } = input;
+  const record = withUser({ ...start.record, firstUser }, config.spec.user);
   await keeper.keep(withOptions(record, config.uninstall, ports.clock.wallMs()));
   // A note that outlived this start would make a later loss of the record look like an uninstall.
   if (!isUninstalling(keeper.current)) await input.uninstallMemory.forget();
@@ -51,10 +59,7 @@ export async function takeOver(input: TakeOverInput, signal: AbortSignal): Promi
   return 'ready';
 }
 
-async function startOf(
-  input: TakeOverInput,
-  signal: AbortSignal,
-): Promise<(FirstStart & { readonly reason: string }) | null> {
+async function startOf(input: TakeOverInput, signal: AbortSignal): Promise<Start | null> {
   const { config, ports, log } = input;
   const stored = await input.keeper.open();
   const real = ports.archive?.rehearsed;
@@ -84,12 +89,12 @@ async function startOf(
         ? await withArchivedEpoch(first.record, input, onStartWait, signal)
         : first.record;
     const record = await withInitialSnapshot(adopting, input, signal);
-    await refuseFrozen(null, { config, store: ports.store, log });
-    return { ...first, record, reason: 'no cluster record is stored' };
+    const firstUser = await refuseFrozen(record, true, { config, store: ports.store, log });
+    return { ...first, record: withDefaultUser(record), firstUser, reason: 'no cluster record is stored' };
   }
-  await refuseFrozen(stored, { config, store: ports.store, log });
+  const firstUser = await refuseFrozen(stored, false, { config, store: ports.store, log });
   const instead = await checkStored(input, stored, signal);
-  if (instead !== null) return { ...instead, reason: 'the stored cluster record is out of date' };
+  if (instead !== null) return { ...instead, firstUser, reason: 'the stored cluster record is out of date' };
   if (
     config.bootstrap === 'new' &&
     config.uninstall === null &&
@@ -104,7 +109,7 @@ async function startOf(
     : stored;
   const record = await withInitialSnapshot({ ...current, generation: stored.generation + 1 }, input, signal);
   const text = `this scheduler is taking over as generation ${record.generation}`;
-  return { record, text, reason: 'an existing cluster record was found' };
+  return { record, text, firstUser, reason: 'an existing cluster record was found' };
 }
 
 /** Only the record of a new cluster gets TLS by default, so that an absent option changes no other (rules D1 and D2). */

@@ -72,6 +72,8 @@ export interface OperatorTask {
   readonly state: string;
   readonly resources?: readonly Resource[];
   readonly labels?: Labels;
+  /** The user that the task's command names. */
+  readonly user?: string;
   /** The task's status updates, oldest first. */
   readonly statuses?: readonly ReceivedTaskStatus[];
 }
@@ -124,7 +126,7 @@ const tasks = listOf(
     required: { task_id: valueShape, framework_id: valueShape, agent_id: valueShape },
     decisive: { labels: labelsShape },
     enums: ['state'],
-    optional: { resources: resourcesShape, statuses: anyOf(taskStatusShape) },
+    optional: { resources: resourcesShape, user: text, statuses: anyOf(taskStatusShape) },
   }),
 );
 export const tasksShape = record({

@@ -8,6 +8,8 @@ export const TASK_EXIT = {
   needsDownload: 11,
   cannotUnpack: 12,
   fewOpenFiles: 13,
+  /** The task cannot run under the cluster's own user ID. */
+  noOwnUser: 16,
   /** The shell's statuses for a program that it cannot execute, and for one that it cannot find. */
   cannotExecute: 126,
   notFound: 127,

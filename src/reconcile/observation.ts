@@ -14,6 +14,8 @@ import type { RecoveryObservation } from './recovery/requests.ts';
 export interface Spec {
   /** The desired number of members, or `null` to keep the current size. */
   readonly size: number | null;
+  /** The option `user`, if it is set. What follows from it is the record's `user`. */
+  readonly user?: string | undefined;
   /** Whether to create an empty cluster if no existing members are found (`--bootstrap=new`). Default false. */
   readonly beginsAnew?: boolean;
   /** Whether to adopt a minority of the members, and recover the cluster from their disks (`--bootstrap=restore`). */

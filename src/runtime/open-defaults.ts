@@ -17,17 +17,12 @@ export function plainArchiveWarnings(
   ];
 }
 
-/** @param ownUser the user of the members, unless an option names one */
-export function openDefaultWarnings(options: SchedulerOptions, ownUser: string): readonly Finding[] {
+export function openDefaultWarnings(options: SchedulerOptions): readonly Finding[] {
   const warnings = [...plainArchiveWarnings(options)];
 
   if (options.zkState !== null && options.zkAuthFile === null)
     warnings.push(
       warningOf(sentences`anyone can change the state in ZooKeeper; set ${option('--zk-auth-file')}`),
-    );
-  if (options.user === null && ownUser === 'root')
-    warnings.push(
-      warningOf(sentences`the members run as root; move to a cluster with another ${option('--user')}`),
     );
   return warnings;
 }

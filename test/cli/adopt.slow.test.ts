@@ -107,7 +107,7 @@ describe.skipIf(lacks('openssl'))('a bare service on DC/OS', () => {
     expect(text('order-key.pem')).toBe(pem);
     expect(json('adopted.json')).toMatchObject({ cluster: 'bare', readableKey: expect.any(String) });
     expect(json('dcos.json')).toMatchObject({
-      service: { role: 'mine', user: 'nobody', tls: 'required', api_roles_secret: 'roles' },
+      service: { role: 'mine', tls: 'required', api_roles_secret: 'roles' },
       node: { count: 5, mem: 3000 },
       archive: { directory: '/mnt/archive', key_secret: 'archive.key' },
       scheduler: { mem: 2000, standby: false, zk_auth_secret: 'zk.auth' },

@@ -127,7 +127,7 @@ describe.skipIf(lacks('openssl'))('with the DC/OS package manager', () => {
 
   test.for([
     [{ etcd: { quota_backend_bytes: 2 ** 33 } }, /node\.disk/],
-    [{ service: { user: 'etcd' } }, /service\.user cannot be changed from nobody to etcd/],
+    [{ service: { role: 'other' } }, /service\.role cannot be changed from etcd-role to other/],
     [{ scheduler: { zk: 'zk://zk.example/other' } }, /scheduler\.zk cannot be changed/],
   ] as const)(
     '%j would end the scheduler, and is sent only with --no-check',
@@ -149,9 +149,9 @@ describe.skipIf(lacks('openssl'))('with the DC/OS package manager', () => {
     const { stderr } = await dcosEtcd(
       'update',
       'start',
-      optionsFile(context, '{"service": {"user": "root"}}'),
+      optionsFile(context, '{"service": {"role": "other"}}'),
     );
-    expect([stderr, stored]).toEqual([expect.stringContaining('service.user cannot be changed'), INSTALLED]);
+    expect([stderr, stored]).toEqual([expect.stringContaining('service.role cannot be changed'), INSTALLED]);
   });
 
   test('without an answer, a harmless update is sent, and says what is unknown', async (context) => {
@@ -163,10 +163,10 @@ describe.skipIf(lacks('openssl'))('with the DC/OS package manager', () => {
   });
 
   test('a forbidden change that has ended the scheduler can be taken back', async (context) => {
-    stored = merge(INSTALLED, { service: { user: 'etcd' } });
+    stored = merge(INSTALLED, { service: { role: 'other' } });
     view = null;
     app = { tasks: [], lastTaskFailure: { taskId: 'etcd.1', message: 'Command exited with status 10' } };
-    const file = optionsFile(context, '{"service": {"user": "nobody"}}');
+    const file = optionsFile(context, '{"service": {"role": "etcd-role"}}');
     expect(await dcosEtcd('update', 'start', file)).toMatchObject({
       code: 0,
       stderr: expect.stringContaining('was not checked, because Marathon shows that the scheduler fails'),

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir, userInfo } from 'node:os';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createAuthorizer } from '../../src/local/master/access/acls.ts';
@@ -55,9 +55,9 @@ test('sandbox storage needs no permissions for reservations or volumes', async (
   expect(JSON.stringify(await neededFor(['--storage=sandbox']))).not.toMatch(/reserv|volume/);
 });
 
-test('the default user is the current user on Mesos, and nobody on DC/OS', async () => {
+test('the default user is root, from which members take their own ID', async () => {
   const { mesos, dcos } = await neededFor([configFlag({ role: 'db' })]);
-  expect([mesos.user, dcos.user]).toEqual([userInfo().username, 'nobody']);
+  expect([mesos.user, dcos.user]).toEqual(['root', 'root']);
   const given = { user: 'etcd', notes: [] };
   expect(await neededFor(['--user=etcd'])).toMatchObject({ mesos: given, dcos: given });
 });
@@ -69,7 +69,7 @@ test('an options file of the DC/OS package gets the defaults of the package', as
     service_account_secret: 'dev/etcd/account',
   };
   const { principal, mesos, dcos } = await neededFor([configFlag({ service })]);
-  expect([principal, mesos.user, dcos.user]).toEqual(['account', 'nobody', 'nobody']);
+  expect([principal, mesos.user, dcos.user]).toEqual(['account', 'root', 'root']);
   expect(dcos.notes.join()).toContain('--group-role dev');
 });
 

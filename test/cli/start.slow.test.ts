@@ -43,7 +43,7 @@ async function newDirectory(...flags: readonly string[]) {
 
 /** Its `dcos` keeps the options and the secrets, and its scheduler is always healthy. */
 async function onDcos(standIn: Partial<DcosStandIn> = {}) {
-  const directory = await newDirectory('--run-with=dcos-secret-store');
+  const directory = await newDirectory('--run-with=dcos-secret-store', '--user=etcd');
   const { home, at } = directory;
   writeFileSync(at('view'), JSON.stringify({ ...sampleView(), archive: null }));
   await writeDcos(home, {

@@ -19,6 +19,8 @@ export const OPEN_BY_DEFAULT: Release = {
   name: '0.9',
   commit: '5ad17f0c',
 };
+/** The last release whose `init` runs the members as `nobody`. */
+export const SHARED_USER_BY_DEFAULT: Release = { name: '0.10', commit: 'df28e3f3' };
 /** The release that an upgrade comes from. */
 export const LAST_RELEASE: Release = { name: '0.9', commit: '5ad17f0c' };
 

@@ -9,6 +9,7 @@ import type { CheckLine, SetupCheck } from '../../src/install/check/check-line.t
 import { judgePermissions, readMesos } from '../../src/install/check/check-master.ts';
 import { judgeRoom } from '../../src/install/check/check-room.ts';
 import { checkSetup } from '../../src/install/check/check-setup.ts';
+import { usersIn } from '../../src/install/check/check-update.ts';
 import { resolveOptions } from '../../src/protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../src/protocol/options/options.ts';
 import { masterAcls } from '../../src/protocol/permissions.ts';
@@ -188,7 +189,10 @@ describe('before the first start', () => {
   test('what only other masters have is heeded too', async () => {
     const seen = await readMesos(optionsWith(), createSystemClock(), never);
     const permissions = (flags: Changes): string =>
-      judgePermissions({ ...seen, flags: { ...seen.flags, ...flags } })
+      judgePermissions(
+        { ...seen, flags: { ...seen.flags, ...flags } },
+        usersIn({ mesos: seen, record: null }),
+      )
         .map(textOf)
         .join('\n');
     expect(permissions({ authorizers: 'com_mesosphere_dcos_Authorizer' })).toMatch(/^unknown[^\n]*$/);

@@ -32,8 +32,8 @@ test('with a secret store, the manual leads to a pod with DNS and a tunnel', asy
 
   const { archive, type: shell } = await openDcosShell(context, 'enterprise');
   // With a secret store, nothing is delivered to the agents, so the operator prepares the backup location.
-  await shell(`chown nobody ${archive}`);
-  await shell(WAY.replaceAll('/var/www', 'www').replace('/mnt/archive', archive));
+  await shell(`chown daemon ${archive}`);
+  await shell(WAY.replaceAll('/var/www', 'www').replace('/mnt/archive', `${archive} --user daemon`));
   await shell('dcos kubectl create -f examples/kubernetes/coredns.yml');
 
   const eventually = (command: string): Promise<string> => until(command, STEP_MS_MAX, () => shell(command));

@@ -20,7 +20,7 @@ import { createNetwork, createRecordedLog } from './network.ts';
 
 /** Tests authentication against the local master, whose error responses match those recorded from a real Mesos. */
 
-const INFO = frameworkInfoOf({ ...CONFIG.framework, principal: 'etcd' });
+const INFO = frameworkInfoOf({ ...CONFIG.framework, principal: 'etcd' }, {});
 const M1 = 'http://m1:5050';
 const IAM = 'http://iam';
 const cleanups: (() => Promise<void>)[] = [];

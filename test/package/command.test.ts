@@ -87,8 +87,9 @@ async function attach(context: TestContext, variant: 'open' | 'enterprise', hasP
   const run = async (secrets = at('secrets'), name?: string): Promise<string> => {
     const choice = await chooseKubernetes(at('etcd'), { name, secrets });
     const dcos = openDcos(env);
+    const user = variant === 'open' ? undefined : 'keeper';
     const site = await openSite(
-      { directory: at('etcd'), archive: '/mnt/archive', client: 'kubernetes' },
+      { directory: at('etcd'), archive: '/mnt/archive', user, client: 'kubernetes' },
       dcos,
     );
     const options = await prepareKubernetes(choice, site, dcos);
@@ -244,6 +245,7 @@ describe.skipIf(lacks('openssl'))('--publish --kubernetes', () => {
     await run();
     expect(read('changes').match(/^(package|security).*/gm)).toEqual(stored);
     expect(existsSync(at('delivered'))).toBe(false);
+    expect((await readKeySets(at('etcd')))[0]).toMatchObject({ service: '/kubernetes', user: 'keeper' });
     expect(read('store/etcd/order-key-pem')).toBe(read('etcd/order-key.pem'));
     expect(read('store/kubernetes-first-node/ca-crt')).toBe(read('secrets/node/ca.crt'));
     expect(read('store/kubernetes-node/bootstrap-pem')).toBe(read('secrets/node/bootstrap.pem'));

@@ -15,7 +15,6 @@ test('the package keeps the scheduler’s defaults, except for the settings that
     '--master=zk://master.mesos:2181/mesos',
     '--zk-framework-persist=zk://master.mesos:2181/etcd-mesos',
     '--state-dir=state',
-    '--user=nobody',
     '--cluster-size=3',
     `--artifact-image=${renderApp({}).container.docker.image}`,
   ];

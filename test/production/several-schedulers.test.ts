@@ -299,7 +299,7 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
       random: createSystemRandom(),
       log: silentLogger,
       masters: createFixedMasterSource(world.cluster.masterUrls.join(',')),
-      frameworkInfo: () => frameworkInfoOf({ ...OUTSIDER_FRAMEWORK, name: framework.name }),
+      frameworkInfo: () => frameworkInfoOf({ ...OUTSIDER_FRAMEWORK, name: framework.name }, {}),
       frameworkId: framework.id,
       onEvent: () => undefined,
     });

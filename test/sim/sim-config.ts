@@ -68,6 +68,7 @@ export type SimOptions = Partial<
     | 'silenceTimeoutMs'
     | 'unreachableTimeoutMs'
     | 'updateStrategy'
+    | 'user'
     | 'volumeTimeoutMs'
     | 'recovery'
     | 'tls'

@@ -77,7 +77,7 @@ export function createWorldOperator(
   const isBehind = (): boolean => {
     const { spec } = config();
     const record = state.record();
-    return record !== null && seatsToUpdate(record, targetOf(spec), 'all').length > 0;
+    return record !== null && seatsToUpdate(record, targetOf(spec, record), 'all').length > 0;
   };
 
   const send: OperatorControls['send'] = (command, onAnswer) => {

@@ -131,6 +131,7 @@ function registerMaster(command: Command): void {
 }
 
 interface AgentFlags {
+  readonly switchUser?: true;
   readonly master: string | ZooKeeperUrl;
   readonly workDir: string;
   readonly secretFile?: string;
@@ -170,6 +171,7 @@ function registerAgent(command: Command): void {
       '--serve-files',
       'Serve the tasks’ sandboxes and volumes to anyone, as a real agent does by default',
     )
+    .option('--switch-user', 'Run each task as the user that it names; needs root')
     .addOption(logLevel())
     .optionsGroup('What the agent offers:')
     .option('--cpus <number>', 'CPUs to offer', parseAmount, 4)
@@ -195,6 +197,7 @@ function registerAgent(command: Command): void {
         port: flags.port,
         size: { cpus: flags.cpus, memMb: flags.mem, diskMb: flags.disk, ports: flags.ports },
         attributes: flags.attribute ?? [],
+        switchesUser: flags.switchUser === true,
         zone: flags.zone ?? null,
         sandboxPathVolumes: flags.isolation === 'volume/sandbox_path',
         servesFiles: flags.serveFiles === true,

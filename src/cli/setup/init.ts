@@ -20,6 +20,7 @@ import { assertFitsPackage } from '../../install/setup/dcos.ts';
 import { assertUnused, createDirectory } from '../../install/setup/new-directory.ts';
 import { describeAccess, type ProxyAccess, proxyAddressesOf } from '../../install/setup/proxy-access.ts';
 import { gapsOf, ownFileKeysOf, type Setup, SetupError } from '../../install/setup/setup.ts';
+import { SHARED_USER } from '../../protocol/member-user.ts';
 import { directoriesIn, isBucket } from '../../protocol/options/directory-options.ts';
 import { urlKind } from '../../protocol/options/option-kinds.ts';
 import { readOptionTable } from '../../protocol/options/option-reader.ts';
@@ -239,7 +240,8 @@ async function nextSteps(setup: Setup, flags: Flags): Promise<readonly string[]>
     ...gapsOf(setup),
     ...(runWith === 'systemd' ? [] : await deliveryLines(setup)),
     ...directoriesIn(runWith === 'dcos-secret-store' ? options : {}).map(
-      (place) => `On the scheduler’s agents, the user ${options.user} must be able to write to ${place}.`,
+      (place) =>
+        `On the scheduler’s agents, the user ${options.user ?? SHARED_USER} must be able to write to ${place}.`,
     ),
     ...((options.secretFile ?? options.serviceAccount) === null ? [] : [proxyLoginNote(runWith)]),
     ...describeAccess(proxyAddressesOf(options.frameworkName, flags), flags.socketGroup),

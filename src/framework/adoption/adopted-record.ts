@@ -9,7 +9,14 @@ import type { Seat } from '../../protocol/record/seat.ts';
 import { adoptingEpoch } from '../../reconcile/cluster/adopting.ts';
 import type { SchedulerConfig } from '../config.ts';
 import { SchedulerError } from '../scheduler-error.ts';
-import { type Findings, isVacated, isVisible, recordedSeat, type SeatOptions } from './found-seats.ts';
+import {
+  type Findings,
+  firstUserIn,
+  isVacated,
+  isVisible,
+  recordedSeat,
+  type SeatOptions,
+} from './found-seats.ts';
 
 /* Builds the cluster record with which an adoption begins. `src/reconcile/cluster/adopting.ts` fills in the rest. */
 
@@ -49,6 +56,7 @@ export function adoptingRecord(config: SchedulerConfig, findings: Findings, wall
     cluster: findings.seats[0]?.owner.cluster ?? '',
     framework: { name: config.framework.name, id: frameworkIdOf(findings) },
     generation: 1,
+    firstUser: firstUserIn(findings),
     ...idleRecordFields(),
     size: size ?? DEFAULT_CLUSTER_SIZE,
     epoch: adoptingEpoch(epochs, wallMs),

@@ -215,7 +215,7 @@ export function recordedSeat(found: FoundSeat, { pinned, wallMs }: SeatOptions):
   const { owner, resources } = found;
   const ports = portsOf(found);
   if (ports === null) return null;
-  const { nameShare, storage } = layoutOf(found);
+  const { nameShare, storage, user } = layoutOf(found);
   const task = found.live ?? found.ended;
   const walId = walVolumeId(owner.seat);
   const wal = resources.find((resource) => volumeIdOf(resource) === walId);
@@ -235,6 +235,7 @@ export function recordedSeat(found: FoundSeat, { pinned, wallMs }: SeatOptions):
     ports,
     volumeId: volumeId ?? owner.seat,
     storage,
+    ...(user === undefined ? {} : { user }),
     wal: wal === undefined ? null : { volumeId: walId, diskMb: walMb },
     nameShare,
     nameTask: found.name === null ? null : { task: found.name.task_id.value, launchedAtMs: wallMs },
@@ -255,6 +256,12 @@ export function recordedSeat(found: FoundSeat, { pinned, wallMs }: SeatOptions):
     lost: null,
     paused: null,
   };
+}
+
+/** Returns the user of the seats that name none, if Mesos still knows a task of theirs. */
+export function firstUserIn({ seats }: Pick<Findings, 'seats'>): string | undefined {
+  const unnamed = seats.filter((found) => layoutOf(found).user === undefined);
+  return unnamed.flatMap(({ live, ended }) => (live ?? ended)?.user ?? [])[0];
 }
 
 function volumeIdOf(resource: Resource): string | undefined {

@@ -7,41 +7,46 @@ import { SchedulerError } from '../scheduler-error.ts';
 
 /*
  * Some options cannot change while a cluster has members, so the scheduler checks them at startup. The Mesos role and
- * user are stored in the `plans` log, because the cluster record has no fields for them. Older releases ignore these
- * log entries.
+ * the members' first user are stored in the `plans` log, which every release reads.
  */
 
 const REMEMBERED = 'options';
 
 /**
- * Rejects with a {@link SchedulerError} (`wrong-record` or `option-frozen`) if an immutable option has changed.
- * @param stored the stored cluster record, or `null` if the record has just been created.
+ * Rejects with a {@link SchedulerError} (`wrong-record` or `option-frozen`) if an immutable option has changed. Resolves
+ * with the members' first user, or with `undefined` if the log that holds it cannot be read.
+ * @param isNew whether the record has just been created, so that the log is that of another one
  */
 export async function refuseFrozen(
-  stored: ClusterRecord | null,
+  record: ClusterRecord,
+  isNew: boolean,
   {
     config,
     store,
     log,
   }: { readonly config: SchedulerConfig; readonly store: StateStore; readonly log: Logger },
-): Promise<void> {
-  if (stored !== null && stored.framework.name !== config.framework.name) throw wrongRecord(stored, config);
-  const now = { role: config.framework.role, user: config.framework.user };
+): Promise<string | undefined> {
+  if (record.framework.name !== config.framework.name) throw wrongRecord(record, config);
+
+  const { role } = config.framework;
+  let user = record.firstUser ?? (isNew ? config.framework.user : undefined);
   try {
-    const before = stored === null ? null : await remembered(store);
-    const seats = stored === null ? [] : seatsOf(stored);
+    const before = isNew ? null : await remembered(store);
+    user ??= before?.user ?? config.framework.user;
+
+    const seats = isNew ? [] : seatsOf(record);
     if (seats.length > 0) {
       const kind = seats.find(({ storage }) => storage !== config.storage.kind)?.storage;
       if (kind !== undefined) throw frozen('--storage', kind, config.storage.kind);
-      if (before !== null && before.role !== now.role) throw frozen('--role', before.role, now.role);
-      if (before !== null && before.user !== now.user) throw frozen('--user', before.user, now.user);
+      if (before !== null && before.role !== role) throw frozen('--role', before.role, role);
     }
-    if (before?.role === now.role && before.user === now.user) return;
-    await store.append('plans', JSON.stringify({ what: REMEMBERED, ...now }));
+
+    if (before?.role !== role) await store.append('plans', JSON.stringify({ what: REMEMBERED, role, user }));
   } catch (error) {
     if (!(error instanceof StateStoreError)) throw error;
     log.warn('could not check whether immutable options have changed', { error: describeError(error) });
   }
+  return user;
 }
 
 type Remembered = Pick<SchedulerConfig['framework'], 'role' | 'user'>;
@@ -55,10 +60,9 @@ async function remembered(store: StateStore): Promise<Remembered | null> {
   return null;
 }
 
-const WHY: Readonly<Record<'--storage' | '--role' | '--user', string>> = {
+const WHY: Readonly<Record<'--storage' | '--role', string>> = {
   '--storage': 'data cannot be moved between volumes and sandboxes',
   '--role': 'Mesos offers the members’ reserved resources only to the original role',
-  '--user': 'the new user may not be able to read the members’ existing data',
 };
 
 function frozen(flag: keyof typeof WHY, before: string, now: string): SchedulerError {

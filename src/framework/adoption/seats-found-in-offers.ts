@@ -49,8 +49,8 @@ export function withSeatsFromOffers(input: OfferedSeatsInput, isConfirmed: boole
   const found = seatsIn(input.offers, record);
   const [cluster, ...others] = new Set(found.map(({ owner }) => owner.cluster));
   if (cluster === undefined || others.length > 0) return record;
-  // The TLS of the new cluster must not pass to the one that was found.
-  const { tls: _, ...fresh } = record;
+  // The TLS and the user of the new cluster must not pass to the one that was found.
+  const { tls: _tls, user: _user, ...fresh } = record;
   return withFoundSeats(asAdopting({ ...fresh, cluster }, found, wallMs), input);
 }
 

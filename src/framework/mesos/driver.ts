@@ -32,7 +32,7 @@ import { NOT_RECONCILED, nextReconciliation } from './task-reconciliation.ts';
 
 export interface MesosDriverOptions {
   readonly ports: OperatorClientOptions & { readonly random: Random; readonly log: Logger };
-  readonly frameworkInfo: FrameworkInfo;
+  readonly frameworkInfo: () => FrameworkInfo;
   /** Returns the latest cluster record, which may not have been stored yet. */
   readonly record: () => ClusterRecord;
   /** Whether to register as a new framework if Mesos removes the current framework. */
@@ -191,10 +191,10 @@ export class MesosDriver {
     const { clock, log } = ports;
     this.#connection = new SchedulerConnection({
       ...ports,
-      frameworkInfo: () => ({
-        ...frameworkInfo,
-        labels: frameworkLabels(record().cluster, frameworkInfo.labels),
-      }),
+      frameworkInfo: () => {
+        const info = frameworkInfo();
+        return { ...info, labels: frameworkLabels(record().cluster, info.labels) };
+      },
       frameworkId: record().framework.id,
       mayBeRegistered: record().generation > 1,
       findRegistration: (signal) => findRegistration(ports, { cluster: record().cluster, log }, signal),

@@ -16,6 +16,8 @@ const LABEL = {
   nameShare: 'etcd_mesos_name_share',
   /** Set to `sandbox` if the task keeps its data in the sandbox and has no reservation. */
   storage: 'etcd_mesos_storage',
+  /** The seat's user, if the seat names one. */
+  user: 'etcd_mesos_user',
 } as const;
 
 /** Identifies the seat and the cluster that a reservation or task belongs to. */
@@ -35,7 +37,7 @@ export function ownershipOf(
 }
 
 /** The seat properties that are stored in labels because they cannot be derived from the seat's resources. */
-export type SeatLayout = Pick<Seat, 'ports' | 'nameShare' | 'storage'>;
+export type SeatLayout = Pick<Seat, 'ports' | 'nameShare' | 'storage' | 'user'>;
 
 export function reservationLabels(owner: Ownership, layout: SeatLayout): Labels {
   return {
@@ -49,11 +51,12 @@ export function taskLabels(owner: Ownership, layout: SeatLayout): Labels {
   };
 }
 
-function layoutLabels({ ports, nameShare, storage }: SeatLayout): readonly Label[] {
+function layoutLabels({ ports, nameShare, storage, user }: SeatLayout): readonly Label[] {
   return [
     { key: LABEL.ports, value: `${ports.peer},${ports.client},${ports.supervisor}` },
     ...(nameShare === null ? [] : [{ key: LABEL.nameShare, value: `${nameShare.cpus},${nameShare.memMb}` }]),
     ...(storage === 'persistent' ? [] : [{ key: LABEL.storage, value: storage }]),
+    ...(user === undefined ? [] : [{ key: LABEL.user, value: user }]),
   ];
 }
 
@@ -62,6 +65,7 @@ export function readLayout(labels: Labels | undefined): {
   readonly ports: Seat['ports'] | null;
   readonly nameShare: Seat['nameShare'];
   readonly storage: Seat['storage'];
+  readonly user: Seat['user'];
 } {
   const numbers = (key: string, count: number): readonly number[] | null => {
     const values = labelValue(labels, key)?.split(',').map(Number) ?? [];
@@ -76,6 +80,7 @@ export function readLayout(labels: Labels | undefined): {
     ports: ports === null ? null : { peer, client, supervisor },
     nameShare: share === null ? null : { cpus, memMb },
     storage: labelValue(labels, LABEL.storage) === 'sandbox' ? 'sandbox' : 'persistent',
+    user: labelValue(labels, LABEL.user),
   };
 }
 

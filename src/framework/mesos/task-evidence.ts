@@ -47,6 +47,11 @@ const EXIT_REASONS: ReadonlyMap<number, string> = new Map([
   [TASK_EXIT.cannotUnpack, 'the tarball could not be unpacked, probably because the agent’s disk is full'],
   [TASK_EXIT.fewOpenFiles, 'the agent’s limit of open files is too low for etcd'],
   [
+    TASK_EXIT.noOwnUser,
+    'the member cannot take a user ID of its own. For that the agent must run as root, have setpriv, and let all ' +
+      'users enter its work directory. Otherwise name a user of the agents in the option user',
+  ],
+  [
     TASK_EXIT.cannotExecute,
     'the program cannot be executed, probably because the agent’s work directory is mounted noexec',
   ],

@@ -13,7 +13,7 @@ import {
 } from '../../reconcile/seats.ts';
 import { pinnedAfterFailure } from '../../reconcile/versions/image-fallback.ts';
 import { copyToLaunch } from '../../reconcile/versions/volume-copy.ts';
-import type { SchedulerConfig } from '../config.ts';
+import { type SchedulerConfig, userOf } from '../config.ts';
 import { type Ownership, ownershipOf } from '../mesos/labels.ts';
 import { createId, destroyId, reserveId, unreserveId } from '../mesos/recorded-tasks.ts';
 import { artifactOf, memberTaskInfoOf } from '../tasks/member-task.ts';
@@ -151,7 +151,7 @@ function placeMember(matching: Matching, want: Want & { kind: 'seat' }): boolean
     for (const id of fitting) matching.awaitHistory.add(id);
     return false;
   }
-  const placed = placedSeat(want, placement, input);
+  const placed = placedSeat(want, placement, matching);
   assert(
     seatsOf(record).every(({ id }) => id !== placed.id),
     `duplicate seat ID ${placed.id}`,
@@ -189,8 +189,9 @@ function placementInputOf({ input, record, offers }: Matching, slot: string): Pl
 function placedSeat(
   { slot, run, resources }: Want & { kind: 'seat' },
   { offer, ports }: Placement,
-  { config, freshId, launchFailures }: MatchInput,
+  { input, record }: Matching,
 ): PlacedSeat {
+  const { config, freshId, launchFailures } = input;
   const id = `${slot}-${freshId}`;
   const { agent, zone, region, attributes } = offer;
   const { kind, wal } = config.storage;
@@ -207,6 +208,7 @@ function placedSeat(
     ports,
     volumeId: id,
     storage: kind,
+    ...(record.user === undefined ? {} : { user: record.user }),
     wal: wal === null ? null : { volumeId: walVolumeId(id), diskMb: wal.diskMb },
     nameShare: kind === 'persistent' ? NAME_SHARE : null,
     resources: resources ?? config.spec.resources,
@@ -276,7 +278,8 @@ function launchNameTask(matching: Matching, want: Want & { kind: 'name' }): bool
   const { task } = want;
   matching.record = nameLaunched(record, seat.id, task, input.wallMs);
   const owner = ownerFor(seat, record);
-  const info = nameTaskInfoOf({ framework, owner, seat, task, resources: share.task });
+  const user = userOf(seat, record, framework);
+  const info = nameTaskInfoOf({ user, owner, seat, task, resources: share.task });
   const agent = operationsOn(matching, share.rest);
   agent.operations.push({ type: 'LAUNCH', launch: { task_infos: [info] } });
   const text = `pointing the member’s client DNS name to ${seat.hostname}`;
@@ -379,7 +382,7 @@ function launchOperation(
 ): Operation {
   const { config, schedulerKey } = matching.input;
   const info = memberTaskInfoOf({
-    framework: config.framework,
+    user: userOf(seat, matching.record, config.framework),
     artifact:
       filesSha256 === null ? artifactOf(seat.pinned.artifact, config) : { kind: 'volume', filesSha256 },
     owner: ownerFor(seat, matching.record),

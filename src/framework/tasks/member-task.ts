@@ -12,11 +12,18 @@ import {
 import type { Seat } from '../../protocol/record/seat.ts';
 import { TARBALL_LAYOUT } from '../../protocol/tarball-layout.ts';
 import { withCredentials } from '../../protocol/uri-credentials.ts';
-import type { Artifact, FrameworkConfig, SchedulerConfig, VolumeCopy } from '../config.ts';
+import type { Artifact, ImageArtifact, SchedulerConfig, VolumeCopy } from '../config.ts';
 import { type Ownership, taskLabels } from '../mesos/labels.ts';
 import { containerOf, nodeCommandIn } from './member-container.ts';
 import { clientCheckOf } from './name-task.ts';
-import { type MixedArtifact, mixedCommandOf, startSupervisor, tarballCommandOf } from './tarball-command.ts';
+import {
+  type MixedArtifact,
+  mixedCommandOf,
+  type Script,
+  startSupervisor,
+  tarballCommandOf,
+} from './tarball-command.ts';
+import { scriptAs, type TaskUser, taskUserOf } from './task-user.ts';
 import { VOLUME_PATH, WAL_VOLUME_PATH } from './volume-paths.ts';
 
 /** The environment variable that holds the task ID, so that the task's processes can be identified. */
@@ -25,7 +32,7 @@ export const TASK_VARIABLE = 'ETCD_MESOS_TASK';
 const FIRST_CHECK_S = 3;
 
 export interface MemberTaskInput {
-  readonly framework: FrameworkConfig;
+  readonly user: string;
   readonly artifact: Artifact | MixedArtifact | VolumeCopy;
   readonly owner: Ownership;
   readonly seat: Seat;
@@ -38,17 +45,18 @@ export interface MemberTaskInput {
 
 /** Builds the TaskInfo for a member. The same input always produces byte-identical output. */
 export function memberTaskInfoOf(input: MemberTaskInput): TaskInfo {
-  const { seat, artifact, framework } = input;
+  const { seat, artifact, owner } = input;
+  const user = taskUserOf(input.user, owner.cluster, foldersOf(seat));
   return {
     name: DISCOVERY.server,
     task_id: { value: seat.task },
     agent_id: { value: seat.agentId },
     resources: input.resources,
-    command: commandOf(input),
-    ...(artifact.kind === 'image' ? { container: containerOf(artifact, framework.user) } : {}),
+    command: commandOf(input, user),
+    ...(artifact.kind === 'image' ? { container: containerOf(artifact, user) } : {}),
     health_check: { ...clientCheckOf(seat.ports.client), delay_seconds: FIRST_CHECK_S },
     kill_policy: { grace_period: { nanoseconds: input.killGraceMs * 1_000_000 } },
-    labels: taskLabels(input.owner, seat),
+    labels: taskLabels(owner, seat),
     discovery: {
       visibility: 'EXTERNAL',
       name: DISCOVERY.server,
@@ -61,6 +69,12 @@ export function memberTaskInfoOf(input: MemberTaskInput): TaskInfo {
       },
     },
   };
+}
+
+/** A restarted agent gives the volumes to the owner of the sandbox again, so that must be the member too. */
+function foldersOf({ storage, wal }: Seat): readonly string[] {
+  const volumes = storage === 'sandbox' ? [] : [VOLUME_PATH, ...(wal === null ? [] : [WAL_VOLUME_PATH])];
+  return ['.', ...volumes];
 }
 
 /** Builds the launch configuration that is passed to the supervisor. */
@@ -99,7 +113,7 @@ function etcdIn(artifact: MemberTaskInput['artifact']): Pick<Launch, 'etcdBinary
   }
 }
 
-function commandOf(input: MemberTaskInput): CommandInfo {
+function commandOf(input: MemberTaskInput, user: TaskUser): CommandInfo {
   const { artifact, seat } = input;
   const { supervisorHeapMb, etcdMb } = memorySharesOf(seat.resources.memMb);
   const { flags } = seat.pinned.etcd;
@@ -114,14 +128,23 @@ function commandOf(input: MemberTaskInput): CommandInfo {
     ],
   };
   const heapOptions = [`--max-old-space-size=${supervisorHeapMb}`, '--max-semi-space-size=1'];
-  const heap = heapOptions.join(' ');
-  const common = { shell: true, user: input.framework.user, environment };
+  const common = { shell: true, user: user.account, environment };
   if (artifact.kind === 'image') {
-    return { ...common, ...nodeCommandIn(artifact, [...heapOptions, IMAGE_LAYOUT.entry, 'run-member']) };
+    const args = [...heapOptions, IMAGE_LAYOUT.entry, 'run-member'];
+    return { ...common, ...nodeCommandIn(artifact, user, args) };
   }
-  if (artifact.kind === 'checkout') return { ...common, value: startSupervisor(artifact, heap) };
-  if (artifact.kind === 'mixed') return { ...common, ...mixedCommandOf(artifact, heap) };
-  return { ...common, ...tarballCommandOf(artifact, seat, heap) };
+
+  const script = scriptOf(artifact, seat, heapOptions.join(' '));
+  return { ...common, ...script, value: scriptAs(user, script.value) };
+}
+
+function scriptOf(
+  artifact: Exclude<MemberTaskInput['artifact'], ImageArtifact>,
+  seat: Seat,
+  heap: string,
+): Script {
+  if (artifact.kind === 'checkout') return { value: startSupervisor(artifact, heap) };
+  return artifact.kind === 'mixed' ? mixedCommandOf(artifact, heap) : tarballCommandOf(artifact, seat, heap);
 }
 
 type ArtifactConfig = Pick<SchedulerConfig, 'spec' | 'artifact' | 'privateUris'>;

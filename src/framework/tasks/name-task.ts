@@ -2,8 +2,8 @@ import type { HealthCheck, Resource, TaskInfo } from '../../mesos/wire.ts';
 import { DISCOVERY, VIP_LABEL } from '../../protocol/dns-names.ts';
 import { isTlsNameTaskId } from '../../protocol/identifiers.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
-import type { FrameworkConfig } from '../config.ts';
 import { type Ownership, taskLabels } from '../mesos/labels.ts';
+import { scriptAs, taskUserOf } from './task-user.ts';
 
 /**
  * The extra resources reserved for a member's name task. These are the smallest amounts that Mesos accepts without a
@@ -12,7 +12,7 @@ import { type Ownership, taskLabels } from '../mesos/labels.ts';
 export const NAME_SHARE: NonNullable<Seat['nameShare']> = { cpus: 0.01, memMb: 32 };
 
 export interface NameTaskInput {
-  readonly framework: FrameworkConfig;
+  readonly user: string;
   readonly owner: Ownership;
   readonly seat: Seat;
   readonly task: string;
@@ -26,7 +26,9 @@ export const NAME_WATCH = { intervalS: 5, failuresMax: 6 } as const;
  * Builds the Mesos task that publishes a member's client port in DNS. See
  * `docs/contributing/decisions/0004-name-tasks.md` for the rationale.
  */
-export function nameTaskInfoOf({ framework, owner, seat, task, resources }: NameTaskInput): TaskInfo {
+export function nameTaskInfoOf(input: NameTaskInput): TaskInfo {
+  const { owner, seat, task, resources } = input;
+  const user = taskUserOf(input.user, owner.cluster, ['.']);
   const { client } = seat.ports;
   const name = isTlsNameTaskId(task) ? DISCOVERY.tlsClient : DISCOVERY.client;
   return {
@@ -34,7 +36,7 @@ export function nameTaskInfoOf({ framework, owner, seat, task, resources }: Name
     task_id: { value: task },
     agent_id: { value: seat.agentId },
     resources,
-    command: { shell: true, user: framework.user, value: commandOf(client) },
+    command: { shell: true, user: user.account, value: scriptAs(user, commandOf(client)) },
     // DC/OS routes traffic from the virtual IP to the member only while this health check passes.
     health_check: clientCheckOf(client),
     labels: taskLabels(owner, seat),

@@ -48,11 +48,13 @@ export interface MixedArtifact {
   readonly etcd: Exclude<Artifact, ImageArtifact>;
 }
 
+export type Script = Pick<CommandInfo, 'uris'> & { readonly value: string };
+
 export function tarballCommandOf(
   artifact: TarballArtifact | VolumeCopy,
   seat: Seat,
   nodeOptions: string,
-): Pick<CommandInfo, 'uris' | 'value'> {
+): Script {
   const start = startSupervisor(artifact, nodeOptions);
   if (artifact.kind === 'volume') {
     const giveUp = `{ echo 'no usable program in ${ON_VOLUME}; the next task downloads it' >&2; exit ${TASK_EXIT.needsDownload}; }`;
@@ -78,10 +80,7 @@ export function tarballCommandOf(
  * Unpacks a mixed artifact into the sandbox. The volume is not used, because the files there must all come from the
  * same tarball.
  */
-export function mixedCommandOf(
-  { supervisor, etcd }: MixedArtifact,
-  nodeOptions: string,
-): Pick<CommandInfo, 'uris' | 'value'> {
+export function mixedCommandOf({ supervisor, etcd }: MixedArtifact, nodeOptions: string): Script {
   // The etcd binary from the second tarball overwrites the one from the first tarball.
   const tarballs = [
     ...(supervisor.kind === 'uri' ? [{ tarball: supervisor, name: TARBALL, path: IN_SANDBOX }] : []),

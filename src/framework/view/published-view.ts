@@ -19,6 +19,7 @@ import { moveOf } from './published-move.ts';
 import { recoveryOf } from './published-recovery.ts';
 import { openByDefaultWarnings, tlsViewOf } from './published-tls.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
+import { userWarningsOf } from './user-warnings.ts';
 import { warningsOf } from './warnings.ts';
 import type { NodeEndpoints } from './zookeeper-publisher.ts';
 
@@ -73,6 +74,7 @@ export function publishedViewOf(
     warnings: [
       ...warningsOf(snapshot, members, urls),
       ...openByDefaultWarnings(snapshot, config.spec),
+      ...(snapshot.record === null ? [] : userWarningsOf(snapshot.record, config.spec.user)),
       ...(by.findings ?? []),
     ].map(withMessageFields),
     plans: plansOf(snapshot, config.spec),

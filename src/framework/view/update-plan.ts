@@ -30,7 +30,7 @@ import { phaseOf, planOf, type Step, step } from './plan-parts.ts';
  * If the etcd minor version changes, the plan starts with a full backup.
  */
 export function updatePlan(record: ClusterRecord, seen: Observation | null, spec: Spec): PublishedPlan {
-  const target = targetOf(spec);
+  const target = targetOf(spec, record);
   const pass = seen === null ? null : startPass(spec, record, seen);
   const wait = waitOf(record, spec, pass);
   const context = { pass, target, waits: wait?.message ?? null };
@@ -63,7 +63,7 @@ interface Wait {
 /** Explains why the plan is waiting for an operator. Returns `null` if no operator action is needed. */
 function waitOf(record: ClusterRecord, spec: Spec, pass: Pass | null): Wait | null {
   const { rollout, epoch } = record;
-  const target = targetOf(spec);
+  const target = targetOf(spec, record);
   if (epoch.phase !== 'formed' || seatsToUpdate(record, target, 'all').length === 0) return null;
 
   const pause = record.plans.paused.find(({ plan }) => plan === 'update');
@@ -147,7 +147,7 @@ function stepOf(record: ClusterRecord, slot: string, { pass, target, waits }: Pl
     const isBegun = disruption?.kind !== 'update' || disruption.begun;
     const moves = seats.some(isMovedByUpdate);
     const what = moves
-      ? 'moving the member because its agent lacks resources'
+      ? 'replacing the member, because it cannot be updated in place'
       : 'updating the member and waiting for it to become healthy';
     return step(name, isBegun ? 'STARTED' : 'STARTING', what);
   }

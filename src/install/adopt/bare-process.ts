@@ -6,7 +6,6 @@ import { configFileOf, givenOptions } from '../../protocol/options/option-source
 import type { GivenOptions, OptionKey } from '../../protocol/options/options.ts';
 import { readConfigFile } from '../../runtime/scheduler/config-file.ts';
 import type { Settings } from '../start/platform.ts';
-import { lookUp } from '../start/systemd-account.ts';
 import { type BareService, cannotAdopt } from './bare-service.ts';
 import { readState } from './bare-state.ts';
 
@@ -32,11 +31,9 @@ export async function readBareProcess(pid: string): Promise<BareService> {
   const file = await readConfigFile({ argv, environment: {} });
   const given = withAbsolutePaths(cwd, givenOptions({ ...inputs, file }));
 
-  // By default the members run as the scheduler's user, and that user will change.
-  const user = given.user ?? (await lookUp('passwd', String(uid)))?.name ?? 'nobody';
   return {
     name,
-    given: { ...given, user },
+    given,
     unreadable: credentialsInEnvironment(given, environment),
     definition: {},
     uid,

@@ -1,11 +1,14 @@
 import { assert } from '../../base/assert.ts';
-import { command, joinMessages, sentences } from '../../base/message.ts';
+import { command, joinMessages, option, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
+import type { ClusterUsers } from '../../framework/adoption/cluster-user.ts';
 import { readMasterFacts } from '../../framework/adoption/found-seats.ts';
 import { refuseOldMesos } from '../../framework/adoption/mesos-version.ts';
+import { userOf } from '../../framework/config.ts';
 import { readAclText } from '../../local/master/access/acl-text.ts';
 import { ACL_OBJECTS, type Action, createAuthorizer } from '../../local/master/access/acls.ts';
 import { isAccessDenied } from '../../mesos/errors.ts';
+import { accountOf, OWN_USER } from '../../protocol/member-user.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { masterAcls } from '../../protocol/permissions.ts';
 import { createHttpTransport } from '../../runtime/http/http-transport.ts';
@@ -31,6 +34,7 @@ const ACL_ADVICE = joinMessages([
   sentences`Add what \`${command('permissions')}\` prints for these options, before any entry that denies it. `,
   'If the master does not authenticate queries, the view_ entries need the principal ANY.',
 ]);
+const ROOTLESS_ADVICE = sentences`If no task may start as root, create a user on the agents, and set ${option('--user')} to its name.`;
 
 export async function readMesos(options: SchedulerOptions, clock: Clock, signal: AbortSignal) {
   const access = await openMasterAccess(options, undefined);
@@ -70,8 +74,10 @@ export function judgeMaster({ master: { version, hostname } }: SeenMesos): reado
 }
 
 /** Mesos cannot be asked whether it would allow a call. So its ACLs are read, and applied as it would apply them. */
-export function judgePermissions({ config, flags }: SeenMesos): readonly Judged[] {
-  const { principal = '', role, user, preReservedRole } = config.framework;
+export function judgePermissions({ config, flags }: SeenMesos, users: ClusterUsers): readonly Judged[] {
+  const { principal = '', role, preReservedRole } = config.framework;
+  const wanted = userOf(users, users, config.framework);
+  const user = accountOf(wanted);
   if (flags === null)
     return [
       judged('failed', `${principal} lacks view_flags, so its other permissions are unknown`, ACL_ADVICE),
@@ -92,13 +98,16 @@ export function judgePermissions({ config, flags }: SeenMesos): readonly Judged[
     denied.push(`the role ${role} in the master’s flag roles`);
   if (user === 'root' && flags['root_submissions'] === 'false')
     denied.push('the master’s flag root_submissions');
+
+  const isOwn = wanted === OWN_USER;
+  const advice = isOwn ? joinMessages([ACL_ADVICE, ROOTLESS_ADVICE], ' ') : ACL_ADVICE;
+  const agents = isOwn
+    ? `let ${principal} start tasks as root, from which members take their own user ID`
+    : `have the user ${user} (--user), and let ${principal} run its tasks`;
   return [
     denied.length > 0
-      ? judged('failed', `${principal} lacks ${denied.join(', ')}`, ACL_ADVICE)
+      ? judged('failed', `${principal} lacks ${denied.join(', ')}`, advice)
       : judged('passed', `the master’s ACLs allow ${principal} all that it needs in the role ${role}`),
-    judged(
-      'unknown',
-      `whether the agents have the user ${user} (--user), and let ${principal} run its tasks`,
-    ),
+    judged('unknown', `whether the agents ${agents}`),
   ];
 }

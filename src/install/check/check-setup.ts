@@ -23,7 +23,7 @@ import { checkOldCluster } from './check-old-cluster.ts';
 import { judgeRoom } from './check-room.ts';
 import { checkPlace, judgeState, readRecord } from './check-storage.ts';
 import { checkUnit } from './check-unit.ts';
-import { checkQuota, checkReleases, type Installed, judgeMoves } from './check-update.ts';
+import { checkQuota, checkReleases, type Installed, judgeMoves, usersIn } from './check-update.ts';
 
 /** The places wait for the record, and need some of their time for themselves. */
 const STATE_MS_MAX = 20_000;
@@ -95,7 +95,11 @@ export async function checkSetup(
       bounded(async (within) => checkOldCluster(options, { version: await version, fileKeys }, within)),
     ),
     linesAbout('master', sentences`${option('--master')}, and that the masters run`, mesos.then(judgeMaster)),
-    linesAbout('permissions', option('--principal'), mesos.then(judgePermissions, unseen)),
+    linesAbout(
+      'permissions',
+      option('--principal'),
+      mesos.then(async (seen) => judgePermissions(seen, usersIn(await installed)), unseen),
+    ),
     linesAbout('agents', option('--placement'), mesos.then(judgeRoom, unseen)),
     linesAbout('agents', option('--placement'), installed.then(judgeMoves)),
     linesAbout('state', stateOptions, state),

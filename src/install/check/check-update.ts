@@ -1,18 +1,21 @@
 import { option, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import { formatBytes } from '../../base/quantities.ts';
-import { findOurs, recordedSeat } from '../../framework/adoption/found-seats.ts';
+import { type ClusterUsers, withUser } from '../../framework/adoption/cluster-user.ts';
+import { findOurs, firstUserIn, recordedSeat } from '../../framework/adoption/found-seats.ts';
 import { agentOffersOf } from '../../framework/placement/agent-offers.ts';
 import type { Match } from '../../framework/placement/match-offers.ts';
 import { atLeast, largestAmount } from '../../framework/placement/resources.ts';
 import type { Offer } from '../../mesos/wire.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import { OWN_USER } from '../../protocol/member-user.ts';
 import { formatSize } from '../../protocol/options/option-kinds.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
+import type { Target } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { isLowered, objectionToQuota } from '../../reconcile/updates/quotas.ts';
-import { differenceOf } from '../../reconcile/updates/update-target.ts';
+import { differenceOf, targetOf } from '../../reconcile/updates/update-target.ts';
 import { optionsOn } from '../../reconcile/versions/seat-options.ts';
 import { createSchedulerClient, SchedulerClientError } from '../../runtime/http/scheduler-client.ts';
 import { schedulerUrlOf } from '../setup/command-defaults.ts';
@@ -91,9 +94,10 @@ export function judgeMoves({ mesos, record }: Installed): readonly Judged[] {
   if (mesos === null) return [];
 
   const seats = seatsIn({ mesos, record });
+  const target = targetOf(mesos.config.spec, usersIn({ mesos, record }));
   const offers = offersOf(mesos, 'at most', []);
   const stuck = seats
-    .filter((seat) => !hasSuccessor(seat, seats) && needsMove(seat, mesos, offers))
+    .filter((seat) => !hasSuccessor(seat, seats) && needsMove(seat, target, mesos, offers))
     .map((seat) => ({ seat, match: placeSuccessor(seat, seats, mesos, offers) }))
     .filter(({ match }) => match.unmatched.length > 0);
   const [first] = stuck;
@@ -102,7 +106,7 @@ export function judgeMoves({ mesos, record }: Installed): readonly Judged[] {
   const slots = stuck.map(({ seat }) => seat.slot).join(', ');
   const problem = `the update must move ${slots}, but no agent has room for one more member`;
   const rejections = describeRejections(first.match.judged);
-  const advice = sentences`Add an agent, or free resources. Or take back the change of ${option('--disk')}, ${option('--mem')} or ${option('--cpus')}.`;
+  const advice = sentences`Add an agent, or free resources. Or take back the change of ${option('--disk')}, ${option('--mem')}, ${option('--cpus')} or ${option('--user')}.`;
 
   const { spec } = mesos.config;
   const quotaBytes = Math.min(...seats.map((seat) => optionsOn(seat, spec).quotaBytes));
@@ -125,9 +129,21 @@ export function seatsIn({ mesos, record }: Installed): readonly Seat[] {
   return seats.flatMap((found) => recordedSeat(found, { pinned: spec, wallMs: 0 }) ?? []);
 }
 
-function needsMove(seat: Seat, { config }: SeenMesos, offers: readonly Offer[]): boolean {
-  const { options, share, disk } = differenceOf(seat, config.spec);
-  if (disk || seat.storage === 'sandbox') return disk || options || share;
+/** The users as a scheduler with these options would note them. Mesos stands in for the log that holds the first. */
+export function usersIn({ mesos, record }: Installed): ClusterUsers {
+  const seats = seatsIn({ mesos, record });
+  if (mesos === null) return { seats, firstUser: record?.firstUser, user: record?.user };
+
+  const { spec, framework } = mesos.config;
+  const firstUser = record?.firstUser ?? firstUserIn(findOurs(mesos.facts, framework.name)) ?? framework.user;
+  const user = record === null && seats.length === 0 ? OWN_USER : record?.user;
+  return withUser({ seats, firstUser, user }, spec.user);
+}
+
+function needsMove(seat: Seat, target: Target, { config }: SeenMesos, offers: readonly Offer[]): boolean {
+  const { options, share, disk, user } = differenceOf(seat, target);
+  if (disk || user) return true;
+  if (seat.storage === 'sandbox') return options || share;
 
   const own = offers.filter(({ agent_id: { value } }) => value === seat.agentId);
   const [offer] = agentOffersOf(own, config.framework.role, []);

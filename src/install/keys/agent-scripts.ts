@@ -2,8 +2,9 @@ import path from 'node:path';
 import { ARCHIVE_KEY } from '../../backup/format/object-keys.ts';
 import { lineOf, quote } from '../../base/shell-quote.ts';
 import { SERVICE_NAME_FILE } from '../../protocol/delivered-keys.ts';
+import { SHARED_USER } from '../../protocol/member-user.ts';
 import type { AgentKeys } from './key-sets.ts';
-import { SHARED_USER, userIdOf } from './users.ts';
+import { userIdOf } from './users.ts';
 
 /*
  * The shell scripts that run on an agent, as root or with sudo. A delivery takes nothing from the keys' former owner,

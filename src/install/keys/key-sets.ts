@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import * as z from 'zod';
 import { MARATHON_FILE } from '../../protocol/marathon-file.ts';
+import { OWN_USER, SHARED_USER } from '../../protocol/member-user.ts';
 import { directoriesIn, type Values } from '../../protocol/options/directory-options.ts';
 import { isProgramOption } from '../../protocol/options/option-groups.ts';
 import { optionSpec } from '../../protocol/options/options.ts';
@@ -14,7 +15,7 @@ import { jsonText, ownFileKeysOf, type Setup, SetupError } from '../setup/setup.
 import { settingsOf } from '../start/changes.ts';
 import { readGenerated } from '../start/generated-file.ts';
 import { writeStep } from '../start/steps.ts';
-import { ownUserOf, SHARED_USER } from './users.ts';
+import { ownUserOf } from './users.ts';
 
 /** Lists the keys of each Kubernetes, the oldest first. The build writes it, because only the build knows those packages. */
 const KEY_SETS_FILE = 'key-sets.json';
@@ -102,7 +103,7 @@ function packageOf({ options }: Setup, stored: Values): Definition {
   const settings = settingsOf(scheduler);
   return {
     app: options.frameworkName,
-    user: settings['user'] || (options.user ?? SHARED_USER),
+    user: settings['user'] || (options.user === OWN_USER ? null : options.user) || SHARED_USER,
     onAgents: settings['secrets_directory'] || null,
     hostPattern: settings['hostname_pattern'] ?? '',
     withUser: (user) => ({ ...stored, scheduler: { ...scheduler, user } }),

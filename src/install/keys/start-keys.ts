@@ -1,4 +1,5 @@
 import { deliverCommand } from '../../protocol/delivered-keys.ts';
+import { SHARED_USER } from '../../protocol/member-user.ts';
 import type { DcosCluster } from '../../runtime/http/admin-router.ts';
 import { type Setup, SetupError } from '../setup/setup.ts';
 import type { SchedulerService, Step } from '../start/platform.ts';
@@ -6,7 +7,6 @@ import { when } from '../start/steps.ts';
 import { deliverToAgents, dueAgentsOf, handOver } from './agent-delivery.ts';
 import { findAgents, NAME_AGENTS } from './agents.ts';
 import { type AgentKeys, isForAgents, readSchedulerKeys } from './key-sets.ts';
-import { SHARED_USER } from './users.ts';
 
 /* What `start` does about the keys on the agents. It logs in to them only if the scheduler gets another user. */
 

@@ -1,9 +1,6 @@
 import { createHash } from 'node:crypto';
 import { serviceOf, userOf } from '../setup/systemd.ts';
 
-/** Most services of DC/OS run as this user, so it gets no key (rule D3). */
-export const SHARED_USER = 'nobody';
-
 /** The user that only this app runs as. */
 export const ownUserOf = (app: string): string => userOf(serviceOf('scheduler', app));
 

@@ -45,7 +45,6 @@ export function withChoices(
     ...Object.fromEntries(SHOWN.map((key) => [key, OPTIONS[key].initial])),
     masterUrls,
     size,
-    user: 'nobody',
     tls: 'required',
     // A task's sandbox does not outlive it.
     zkState: runWith === 'systemd' ? null : zkStateBeside(masterUrls ?? []),

@@ -5,6 +5,7 @@ import { hasCode } from '../../base/errors.ts';
 import { command, sentences } from '../../base/message.ts';
 import { syncDirectory, writeSynced } from '../../member/durable-file.ts';
 import { MARATHON_FILE } from '../../protocol/marathon-file.ts';
+import { OWN_USER } from '../../protocol/member-user.ts';
 import { isDeclined } from '../../protocol/options/declined.ts';
 import {
   ADMIN_TOKEN_FILE,
@@ -23,6 +24,7 @@ import {
   type OptionKey,
   optionSpec,
 } from '../../protocol/options/options.ts';
+import { UNCHOSEN_USER } from '../../protocol/options/unchosen.ts';
 import { createOrderKey } from '../../protocol/signature.ts';
 import { merge } from '../../runtime/dcos/package-template.ts';
 import { fileChunks } from '../../runtime/machine/file-hash.ts';
@@ -125,6 +127,7 @@ function assertSuitable(chosen: Partial<GivenOptions>, { runWith, adoption }: Re
     ...(runWith === 'systemd' ? [] : ['zkState' as const]),
     ...(runWith === 'marathon' && adoption === undefined ? ['artifactImage' as const] : []),
   ];
+  const lacksAccount = runWith === 'dcos-secret-store' && (chosen.user ?? OWN_USER) === OWN_USER;
   const problem = (key: OptionKey, verb: string, hint: string) => {
     const flag = `--${optionSpec(key).name}`;
     return contradiction(flag, `init ${verb} ${flag}`, hint);
@@ -134,6 +137,7 @@ function assertSuitable(chosen: Partial<GivenOptions>, { runWith, adoption }: Re
     ...NOT_KEPT.filter((key) => key in chosen).map((key) =>
       problem(key, 'does not keep', 'Remove this option.'),
     ),
+    ...(lacksAccount && adoption === undefined ? [UNCHOSEN_USER] : []),
   ];
   if (first !== undefined) throw new OptionsError([first, ...others]);
 }
@@ -199,7 +203,9 @@ async function schedulerFiles(setup: Setup, { runWith, adoption }: Request): Pro
   if (runWith === 'marathon')
     return { [MARATHON_FILE]: jsonText(marathonAppOf(setup, adoption?.definition)) };
   const onAgents = { secrets_directory: agentFolderOf(setup), user: ownUserOf(setup.options.frameworkName) };
-  const scheduler = { standby: true, ...(runWith === 'dcos' && onAgents) };
+  // The scheduler keeps the user that was typed, also if the members get another one.
+  const inStore = { user: setup.options.user ?? undefined };
+  const scheduler = { standby: true, ...(runWith === 'dcos' ? onAgents : inStore) };
   return {
     [DCOS_FILE]: jsonText(await packageOptionsOf(setup, merge({ scheduler }, adoption?.definition ?? {}))),
   };

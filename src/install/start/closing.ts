@@ -93,9 +93,6 @@ export function remainingRisks(
       isPlain && !options.declined.includes('archiveKeyFile'),
       `The backups in ${options.archive} are not encrypted. See docs/backup.md#encrypt-an-archive`,
     ),
-    ...when(
-      options.user === 'root',
-      'The members run as root, and only a move gives them another user. See docs/migrate.md#from-a-running-etcd',
-    ),
+    ...when(options.user === 'root', 'The members run as root. See docs/security.md#the-members-user'),
   ];
 }

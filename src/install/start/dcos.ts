@@ -4,6 +4,7 @@ import { describeError, hasCode } from '../../base/errors.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import { type PublishedView, publishedViewSchema } from '../../protocol/api/view.ts';
+import { SHARED_USER } from '../../protocol/member-user.ts';
 import { isValues, type Values } from '../../protocol/options/directory-options.ts';
 import { readPackageValues } from '../../runtime/dcos/app-options.ts';
 import { describeViolations } from '../../runtime/dcos/package-schema.ts';
@@ -15,7 +16,6 @@ import { createSchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
 import { attachedCluster } from '../keys/agents.ts';
 import { inspectAgentKeys } from '../keys/start-keys.ts';
-import { SHARED_USER } from '../keys/users.ts';
 import { DCOS_FILE, dcosEtcd, packageKeysFor, packageOptionsOf, readPackageFile } from '../setup/dcos.ts';
 import { jsonText, type Setup, SetupError } from '../setup/setup.ts';
 import { type AppWatch, watchApp } from './app-watch.ts';
@@ -266,7 +266,7 @@ async function valuesOf(setup: Setup, stored: Values, fingerprint: string | null
 
 function userOf(values: Values): string {
   const settings = settingsOf(values);
-  return settings['scheduler.user'] || (settings['service.user'] ?? SHARED_USER);
+  return settings['scheduler.user'] || settings['service.user'] || SHARED_USER;
 }
 
 /** An empty option is one that is not set. */

@@ -25,6 +25,8 @@ export interface LocalAgentOptions {
   readonly sandboxPathVolumes?: boolean;
   /** Whether the agent's API needs no login, and serves the sandboxes and volumes to anyone. Off by default. */
   readonly servesFiles?: boolean;
+  /** Runs each task as the user that it names, which needs root. */
+  readonly switchesUser?: boolean;
 }
 
 export interface LocalClusterOptions extends LocalMastersOptions {

@@ -62,6 +62,7 @@ function agentArguments(agent: AgentSettings): string[] {
   if (agent.zone !== undefined) args.push('--zone', agent.zone);
   if (agent.sandboxPathVolumes === true) args.push('--isolation', 'volume/sandbox_path');
   if (agent.servesFiles === true) args.push('--serve-files');
+  if (agent.switchesUser === true) args.push('--switch-user');
   return args;
 }
 

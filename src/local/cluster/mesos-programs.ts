@@ -67,6 +67,7 @@ export interface AgentSettings {
   /** Enables the `volume/sandbox_path` isolator. */
   readonly sandboxPathVolumes?: boolean;
   readonly servesFiles?: boolean;
+  readonly switchesUser?: boolean;
   /** Environment variables that identify the processes on this agent's simulated host. */
   readonly marks: Readonly<Record<string, string>>;
 }

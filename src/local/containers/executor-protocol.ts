@@ -22,6 +22,8 @@ export interface PreparedTask {
   readonly sandbox: string;
   /** Environment variables to set in addition to those in the task's command. */
   readonly environment: Readonly<Record<string, string>>;
+  /** Absent if the task runs as the agent's user. */
+  readonly owner?: { readonly uid: number; readonly gid: number } | undefined;
 }
 
 /**

@@ -76,10 +76,11 @@ export function startTask({ task, clock, executorPid, onEvent }: TaskOptions): R
   }
 }
 
-function spawnCommand({ spec, sandbox, environment }: PreparedTask, stdout: number, stderr: number) {
+function spawnCommand({ spec, sandbox, environment, owner }: PreparedTask, stdout: number, stderr: number) {
   const { command } = spec;
   const own = (command.environment?.variables ?? []).map(({ name, value }) => [name, value] as const);
   const options = {
+    ...owner,
     cwd: sandbox,
     env: { ...environment, ...Object.fromEntries(own) },
     stdio: ['ignore', stdout, stderr] as ['ignore', number, number],

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { appendFileSync, mkdirSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { join, normalize } from 'node:path';
+import { dirname, join, normalize } from 'node:path';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, HttpTransport } from '../../base/ports.ts';
 import { ContainerError } from './container-error.ts';
@@ -9,6 +9,7 @@ import type { ContainerSpec, GroupSpec } from './container-runtime.ts';
 import type { PreparedTask } from './executor-protocol.ts';
 import { fetchUri } from './fetcher.ts';
 import { linkParentPaths, linkVolumes, sandboxOf } from './sandbox.ts';
+import { giveToUser } from './task-owner.ts';
 
 const URIS_MAX = 64;
 const PATH_DEFAULT = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
@@ -22,6 +23,8 @@ export interface TaskPreparationOptions {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly http: HttpTransport;
   readonly clock: Clock;
+  /** Whether a command task runs as the user that it names. */
+  readonly switchesUser?: boolean;
 }
 
 /** Creates and fills a task's sandbox. On failure, the error message is used in the task's status update. */
@@ -34,7 +37,7 @@ export async function prepareTask(
   assertVolumes(spec.volumes);
   const prepared = await prepareIn(sandbox, options, spec, signal);
   await assertExecutorCanListen(prepared);
-  return prepared;
+  return options.switchesUser === true ? { ...prepared, owner: await giveToUser(prepared) } : prepared;
 }
 
 /** Mesos gives a command's variables to its executor too, which crashes if it cannot listen on `LIBPROCESS_IP`. */
@@ -77,6 +80,8 @@ function makeSandbox(
   task: Parameters<typeof sandboxOf>[1],
 ): string {
   const sandbox = sandboxOf(workDirectory, task);
+  // As in Mesos, the task's user can pass through the folders above it.
+  mkdirSync(dirname(sandbox), { recursive: true });
   mkdirSync(sandbox, { recursive: true, mode: 0o750 });
   return sandbox;
 }

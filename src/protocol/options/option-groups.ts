@@ -32,7 +32,7 @@ export function forbiddenChanges(before: SchedulerOptions, after: SchedulerOptio
   });
   const old = fixed(before);
   const wanted = fixed(after);
-  const changed = (['storage', 'role', 'user', 'zkState'] as const).filter((key) => old[key] !== wanted[key]);
+  const changed = (['storage', 'role', 'zkState'] as const).filter((key) => old[key] !== wanted[key]);
   const removed = (['orderKeyFile', 'zkAuthFile'] as const).filter(
     (key) => old[key] !== null && wanted[key] === null,
   );

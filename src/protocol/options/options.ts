@@ -1,5 +1,6 @@
 import { DAY_MS, formatDuration, HOUR_MS, MINUTE_MS, SECOND_MS } from '../../base/duration.ts';
 import { CLUSTER_SIZES, DEFAULT_CLUSTER_SIZE } from '../identifiers.ts';
+import { OWN_USER } from '../member-user.ts';
 import { ACCESS_OPTIONS } from './access-options.ts';
 import { ARCHIVE_OPTIONS } from './archive-options.ts';
 import { ARTIFACT_OPTIONS } from './artifact-options.ts';
@@ -126,9 +127,11 @@ export const OPTIONS = {
     name: 'user',
     group: 'mesos',
     kind: textKind(/^[A-Za-z_][A-Za-z0-9_.-]{0,31}\$?$/, 'the name of a user that exists on the agents'),
-    whenAbsent: 'the user that runs the scheduler, or nobody if that user has no name',
-    about: 'User that the members run as. It must exist on the agents.',
-    changes: 'never',
+    whenAbsent: `${OWN_USER} for a new cluster; an existing one keeps its user`,
+    about:
+      `User that the members run as. With ${OWN_USER}, each task starts as root, and at once takes an ID that only ` +
+      'this cluster has. Any other user must exist on the agents. A change replaces the members, one at a time.',
+    changes: 'update',
   }),
   failoverTimeoutMs: option({
     name: 'failover-timeout',

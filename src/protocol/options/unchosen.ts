@@ -1,5 +1,6 @@
 import { commandName, type Message, option, sentences } from '../../base/message.ts';
 import { wrongDataOf } from '../etcd-versions.ts';
+import { SHARED_USER } from '../member-user.ts';
 import { type Declined, NONE } from './declined.ts';
 import type { OptionProblem } from './option-reading.ts';
 import { OptionsError, throwIfAny } from './option-sources.ts';
@@ -7,9 +8,10 @@ import type { SchedulerOptions } from './options.ts';
 
 /* What only the operator can choose, and has not chosen. A new cluster or archive is refused for it (rule D1). */
 
-/** What the members would get without a choice. */
+/** What the cluster would get without a choice. */
 export interface MemberDefaults {
-  readonly user: string;
+  /** Whether the scheduler is the DC/OS package's, and runs as the shared user. It then takes `user` too. */
+  readonly sharesUser?: boolean;
   /** `null` if it is not known before a member runs. */
   readonly etcdVersion: string | null;
 }
@@ -23,6 +25,13 @@ const UNCHOSEN_KEY = unchosen(
   '--archive-key-file',
   'a file for the key of its backups',
   sentences`Set ${option('--archive-key-file')}. For a new archive, a file that does not exist is created. For backups that any reader can open, set ${option('--archive-key-file', NONE)}.`,
+);
+
+/** Only a delivery of the keys over SSH can create a user for the scheduler. */
+export const UNCHOSEN_USER: OptionProblem = unchosen(
+  '--user',
+  `a user for its scheduler, because every task of ${SHARED_USER} could read its secrets`,
+  sentences`Create a user on the agents, and set ${option('--user')} to its name. To accept the risk, set ${option('--user', SHARED_USER)}.`,
 );
 
 export function unchosenForCluster(
@@ -68,11 +77,8 @@ function unchosenInZooKeeper({
   return [...(zkAuthFile === null ? [login] : []), ...(orderKeyFile === null ? [key] : [])];
 }
 
-function unchosenUser(options: SchedulerOptions, { user }: MemberDefaults): readonly OptionProblem[] {
-  if (options.user !== null || user !== 'root') return [];
-
-  const hint = sentences`Set ${option('--user')} to a user that the agents have. To accept root, set ${option('--user', user)}.`;
-  return [unchosen('--user', 'a user for its members, which would otherwise run as root', hint)];
+function unchosenUser({ user }: SchedulerOptions, { sharesUser }: MemberDefaults): readonly OptionProblem[] {
+  return user === null && sharesUser === true ? [UNCHOSEN_USER] : [];
 }
 
 function unchosenEtcd(options: SchedulerOptions, { etcdVersion }: MemberDefaults): readonly OptionProblem[] {

@@ -18,7 +18,7 @@ import {
 import { leavingSchema, type Seat, seatSchema } from './seat.ts';
 import { tlsRecordSchema } from './tls-record.ts';
 
-export const RECORD_SCHEMA_VERSION = 11 as const;
+export const RECORD_SCHEMA_VERSION = 12 as const;
 
 /** Identifies the cluster's archive. This entry is kept even if `--archive` is later removed. */
 const archiveRecordSchema = z.strictObject({
@@ -129,6 +129,13 @@ export const recordSchema = z.strictObject({
    * cluster/
    */
   generation: z.number().int().min(1),
+  /**
+   * The user of the seats that name none. Before schema 12, only the log `plans` stores it. The scheduler notes it at
+   * its start.
+   */
+  firstUser: z.string().min(1).optional(),
+  /** The user of new seats, if that is not `firstUser`. The scheduler notes it at its start. */
+  user: z.string().min(1).optional(),
   /** The target number of members. Owner: cluster/scaling.ts */
   size: z.number().int().min(1).max(7),
   /** The names of those members, in order. Absent if their numbers have no gap. Owner: cluster/scaling.ts */

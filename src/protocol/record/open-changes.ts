@@ -63,6 +63,8 @@ const targetSchema = z.strictObject({
   artifact: z.string().min(1),
   etcd: etcdOptions,
   resources: z.strictObject({ cpus: z.number(), memMb: z.number(), diskMb: z.number() }),
+  /** The record's `user`. */
+  user: z.string().min(1).optional(),
 });
 export type Target = z.infer<typeof targetSchema>;
 

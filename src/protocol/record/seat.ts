@@ -72,6 +72,11 @@ export const seatSchema = z.strictObject({
   storage: z.enum(['persistent', 'sandbox']),
   /** A separate volume for etcd's write-ahead log, or `null` if the log is stored with the database. */
   wal: z.strictObject({ volumeId: z.string().min(1), diskMb: z.number() }).nullable(),
+  /**
+   * The user of the seat's tasks, if that is not the record's `firstUser`. It never changes, because Mesos gives a task
+   * only the top folder of its volume.
+   */
+  user: z.string().min(1).optional(),
   /** The resources of the member's task. */
   resources: z.strictObject({ cpus: z.number(), memMb: z.number(), diskMb: z.number() }),
   /** The resources reserved for `nameTask`, or `null` if there are none. */

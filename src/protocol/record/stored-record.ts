@@ -6,6 +6,7 @@ import {
   noRecoveryFields,
   RECORD_SCHEMA_VERSION,
   recordSchema,
+  seatsOf,
 } from './cluster-record.ts';
 import { seatsFromSchema5 } from './schema-5-seats.ts';
 
@@ -50,7 +51,7 @@ export function parseRecord(bytes: Uint8Array): ClusterRecord {
 /** Throws a {@link RecordError} if the record is too large. */
 export function serializeRecord(record: ClusterRecord): Uint8Array {
   const checked = recordSchema.parse(record);
-  const stored = needsSchema11(checked) ? checked : inSchema10(checked);
+  const stored = inOldestSchema(checked);
   const bytes = new TextEncoder().encode(`${JSON.stringify(stored)}\n`);
   if (bytes.byteLength > RECORD_BYTES_MAX) {
     throw new RecordError(
@@ -61,7 +62,7 @@ export function serializeRecord(record: ClusterRecord): Uint8Array {
   return bytes;
 }
 
-/** Schemas 7 to 10 have only added optional fields. */
+/** Schemas 7 to 10 and 12 have only added optional fields. */
 const UPGRADES = [
   [1, from1],
   [2, from2],
@@ -151,6 +152,19 @@ function withoutStandIn(old: Fields): Fields {
   if (!isObject(old['scaling'])) return old;
   const { standInMs: _, ...scaling } = old['scaling'];
   return { ...old, scaling };
+}
+
+/** An earlier release can take over for as long as the record needs none of the later fields. */
+function inOldestSchema(record: ClusterRecord): Fields {
+  if (needsSchema12(record)) return record;
+
+  const { firstUser: _, ...rest } = record;
+  return needsSchema11(rest) ? { ...rest, schemaVersion: 11 } : inSchema10(rest);
+}
+
+function needsSchema12(record: ClusterRecord): boolean {
+  // Release 0.10 would launch every member as the first user.
+  return [record, record.rollout?.target, ...seatsOf(record)].some((part) => part?.user !== undefined);
 }
 
 function needsSchema11(record: ClusterRecord): boolean {

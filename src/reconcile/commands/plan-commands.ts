@@ -113,7 +113,7 @@ function resumePlan(pass: Pass, { plan }: PlanCommand): CommandAnswer {
 /** Handles `update start`. Operators must run this command to roll out a new tarball or to start a canary update. */
 function startUpdate(pass: Pass, { by, force }: PlanCommand): CommandAnswer {
   const { record, spec } = pass;
-  const target = targetOf(spec);
+  const target = targetOf(spec, record);
   const left = seatsToUpdate(record, target, 'all');
   if (left.length === 0) return already('all members are up to date');
   if (record.epoch.phase !== 'formed') return refused('the cluster has not formed yet');

@@ -75,7 +75,7 @@ export function newRollout(
 ): Draft<Rollout> {
   return {
     id: `rollout-${pass.seen.freshId}`,
-    target: structuredClone(targetOf(pass.spec)),
+    target: structuredClone(targetOf(pass.spec, pass.record)),
     ...settings,
     openedAtMs: pass.seen.wallMs,
     step: null,
@@ -124,7 +124,7 @@ function etcdIn({ scope, target }: Draft<Rollout>): string | null {
 
 function followOptions(pass: Pass): void {
   const { record, spec } = pass;
-  const target = targetOf(spec);
+  const target = targetOf(spec, record);
   if (record.rollout !== null && !isSameTarget(record.rollout.target, target))
     replaceRollout(pass, record.rollout);
   if (record.rollout !== null || spec.updateStrategy !== 'serial') return;
@@ -146,7 +146,7 @@ function followOptions(pass: Pass): void {
  */
 function replaceRollout(pass: Pass, before: Draft<Rollout>): void {
   const { record, spec } = pass;
-  const target = targetOf(spec);
+  const target = targetOf(spec, record);
   withdrawStep(pass, before);
   forgetPlan(pass, 'update', 'forced');
   const isRollback = record.seats.some((seat) => seat.lost === null && !isBehind(seat, target, 'all'));

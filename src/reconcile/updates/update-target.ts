@@ -8,12 +8,12 @@ import { type Pass, slotsOf, viewOf } from '../pass.ts';
 import { isSameOptions } from '../versions/artifacts.ts';
 import { optionsOn } from '../versions/seat-options.ts';
 
-/* Compares seats with the configured tarball, etcd options and resources. */
+/* Compares seats with the configured tarball, etcd options, resources and user. */
 
 export type RolloutScope = Rollout['scope'];
 
-export function targetOf({ artifact, etcd, resources }: Spec): Target {
-  return { artifact, etcd, resources };
+export function targetOf({ artifact, etcd, resources }: Spec, { user }: Pick<ClusterRecord, 'user'>): Target {
+  return { artifact, etcd, resources, ...(user === undefined ? {} : { user }) };
 }
 
 export interface Difference {
@@ -24,6 +24,8 @@ export interface Difference {
   readonly share: boolean;
   /** Whether the volume is too small, in which case the member needs a new seat. Oversized volumes are kept. */
   readonly disk: boolean;
+  /** Whether the seat has another user, in which case the member needs a new seat too. */
+  readonly user: boolean;
 }
 
 export function differenceOf(seat: Seat, target: Target): Difference {
@@ -33,6 +35,7 @@ export function differenceOf(seat: Seat, target: Target): Difference {
     options: !isSameOptions(optionsOn(seat, target), seat.pinned.etcd),
     share: !isSameAmount(seat.resources.cpus, cpus) || !isSameAmount(seat.resources.memMb, memMb),
     disk: seat.resources.diskMb < diskMb && !isSameAmount(seat.resources.diskMb, diskMb),
+    user: seat.user !== target.user,
   };
 }
 
@@ -42,8 +45,8 @@ function isSameAmount(one: number, other: number): boolean {
 }
 
 export function isBehind(seat: Seat, target: Target, scope: RolloutScope): boolean {
-  const { artifact, options, share, disk } = differenceOf(seat, target);
-  return options || share || disk || (artifact && scope === 'all');
+  const { artifact, options, share, disk, user } = differenceOf(seat, target);
+  return options || share || disk || user || (artifact && scope === 'all');
 }
 
 export function seatsToUpdate(record: ClusterRecord, target: Target, scope: RolloutScope): readonly Seat[] {
@@ -72,6 +75,7 @@ export function isSameTarget(one: Target, other: Target): boolean {
   return (
     isSameArtifact(one.artifact, other.artifact) &&
     isSameOptions(one.etcd, other.etcd) &&
+    one.user === other.user &&
     (['cpus', 'memMb', 'diskMb'] as const).every((name) => isSameAmount(left[name], right[name]))
   );
 }
@@ -82,7 +86,7 @@ export function describeUpdate(
   seat: Seat,
   { target, scope }: Pick<Rollout, 'target' | 'scope'>,
 ): string {
-  const { artifact, options, share, disk } = differenceOf(seat, target);
+  const { artifact, options, share, disk, user } = differenceOf(seat, target);
   const parts: string[] = [];
   if (artifact && scope === 'all') {
     // A supervisor reports its build as `VERSION+ID`.
@@ -92,6 +96,7 @@ export function describeUpdate(
   }
   if (options) parts.push('changed etcd options');
   if (share || disk) parts.push('changed resources');
+  if (user) parts.push('changed user');
   return parts.length === 0 ? 'the update' : parts.join(', ');
 }
 

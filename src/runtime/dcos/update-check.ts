@@ -65,7 +65,7 @@ function checkOptions(
   if ('problems' in after) throw wouldNotStart(after.problems);
   const skipped = (why: string): readonly string[] => [
     ...after.warnings,
-    `a change of the role, user, storage or ZooKeeper path was not checked, because ${why}`,
+    `a change of the role, storage or ZooKeeper path was not checked, because ${why}`,
   ];
   // The stored options may be the mistake that this update takes back.
   if (running === 'fails') return skipped('Marathon shows that the scheduler fails');

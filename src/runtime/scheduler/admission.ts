@@ -1,6 +1,8 @@
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Admission } from '../../framework/adoption/first-start.ts';
+import { SHARED_USER } from '../../protocol/member-user.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { isPackageApp } from '../../protocol/options/package-app.ts';
 import {
   assertNothingUnchosen,
   isKeyUnchosen,
@@ -23,7 +25,8 @@ export function createAdmission(
 ): Admission {
   return {
     assertNewCluster() {
-      assertNothingUnchosen(unchosenForCluster(options, { user: ownUserName(), etcdVersion }));
+      const sharesUser = isPackageApp(process.env) && ownUserName() === SHARED_USER;
+      assertNothingUnchosen(unchosenForCluster(options, { sharesUser, etcdVersion }));
     },
     async assertFirstArchive() {
       if (options.archive === null || !isKeyUnchosen(options)) return;

@@ -1,4 +1,4 @@
-import { userInfo } from 'node:os';
+import { accountOf, OWN_USER } from '../../protocol/member-user.ts';
 import type { OptionInputs } from '../../protocol/options/option-reader.ts';
 import { OptionsError, resolveOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
@@ -32,7 +32,6 @@ interface Assumptions {
   readonly notes: readonly string[];
 }
 
-const PACKAGE_USER = 'nobody';
 /** A placeholder, because the scheduler's options are invalid without a master. This address is never contacted. */
 const ANY_MASTER = { MESOS_MASTER: '', ETCD_MESOS_MASTER: 'zk://master.invalid:2181/mesos' };
 
@@ -75,23 +74,18 @@ async function accountName(options: SchedulerOptions, sandbox: string | undefine
 }
 
 function plainAssumptions({ user }: SchedulerOptions): Assumptions {
-  if (user !== null) return { user, notes: [] };
-  const { username } = userInfo();
-  return {
-    user: username,
-    notes: [
-      `The ACLs assume that the scheduler runs as the current user, ${username}. For another user, add --user.`,
-    ],
-  };
+  const note =
+    'This assumes members with a user ID of their own, which start as root. For another user, add --user.';
+  return { user: accountOf(user ?? OWN_USER), notes: user === null ? [note] : [] };
 }
 
-function packageAssumptions({ user, frameworkName, groupRole, role }: SchedulerOptions): Assumptions {
-  const notes: string[] = [];
-  if (user === null)
-    notes.push(`The DC/OS package runs as ${PACKAGE_USER} by default. For another user, add --user.`);
+function packageAssumptions(options: SchedulerOptions): Assumptions {
+  const { frameworkName, groupRole, role } = options;
+  const plain = plainAssumptions(options);
+
   const [, group] = /^\/?([^/]+)\//.exec(frameworkName) ?? [];
-  if (group !== undefined && groupRole === null && role !== group) {
-    notes.push(`If the Marathon group /${group} enforces its role, add --group-role ${group}.`);
-  }
-  return { user: user ?? PACKAGE_USER, notes };
+  if (group === undefined || groupRole !== null || role === group) return plain;
+
+  const note = `If the Marathon group /${group} enforces its role, add --group-role ${group}.`;
+  return { ...plain, notes: [...plain.notes, note] };
 }

@@ -4,6 +4,7 @@ import type { SchedulerConfig } from '../../framework/config.ts';
 import { placementJudgeOf } from '../../framework/placement/judge-placement.ts';
 import { placementRulesOf } from '../../framework/placement/placement-rules.ts';
 import { flattenFrameworkName } from '../../protocol/identifiers.ts';
+import { OWN_USER, SHARED_USER } from '../../protocol/member-user.ts';
 import { etcdOptionsOf } from '../../protocol/options/etcd-options.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { DEFAULT_SILENCE_MS, DEFAULT_UNREACHABLE_MS } from '../../protocol/options/recovery-options.ts';
@@ -31,7 +32,7 @@ export function schedulerConfigOf(
   return {
     framework: {
       name: options.frameworkName,
-      user: options.user ?? ownUserName(),
+      user: assumedUserOf(options),
       role: options.role,
       preReservedRole: options.preReservedRole,
       principal,
@@ -51,6 +52,7 @@ export function schedulerConfigOf(
     },
     spec: {
       size: options.size,
+      user: options.user ?? undefined,
       beginsAnew: options.bootstrap === 'new',
       adoptsMinority: options.bootstrap === 'restore',
       bootstrapWindowMs: options.bootstrapWindowMs,
@@ -128,11 +130,16 @@ function storageOf({
   return { kind: storage, diskType, wal };
 }
 
+/** Up to release 0.10, members ran as the scheduler's user unless the option named one, and `init` named the shared one. */
+function assumedUserOf({ user }: SchedulerOptions): string {
+  return user === OWN_USER ? SHARED_USER : (user ?? ownUserName());
+}
+
 /** A container can run under a user ID that has no name. Mesos needs a name, and `nobody` exists on every agent. */
 export function ownUserName(): string {
   try {
     return userInfo().username;
   } catch {
-    return 'nobody';
+    return SHARED_USER;
   }
 }

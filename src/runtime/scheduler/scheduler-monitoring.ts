@@ -20,7 +20,6 @@ import { createHttpTransport } from '../http/http-transport.ts';
 import type { RecentLines } from '../log/recent-lines.ts';
 import { openDefaultWarnings } from '../open-defaults.ts';
 import type { FileWatch } from './named-files.ts';
-import { ownUserName } from './scheduler-config.ts';
 
 /** What the scheduler's process finds out only for operators. No decision depends on it. */
 export interface Monitoring {
@@ -58,7 +57,7 @@ export function createMonitoring(parts: {
   const asStranger = createHttpTransport({ isInsecure: true });
   const agentFiles = createAgentFilesWatch({ clock, http: asStranger, record: () => record() });
   const proxies = createProxyReports(clock);
-  const openDefaults = openDefaultWarnings(options, ownUserName());
+  const openDefaults = openDefaultWarnings(options);
   let ofBackupDisks: readonly Finding[] = [];
   const onBackupDisks = (found: readonly BackupDisk[]): void => {
     ofBackupDisks = diskWarningsOf(found);

@@ -101,6 +101,7 @@ export interface LocalAgentOptions {
   /** Whether the `volume/sandbox_path` isolator is enabled. */
   readonly sandboxPathVolumes: boolean;
   readonly servesFiles: boolean;
+  readonly switchesUser: boolean;
   readonly workDirectory: string;
   /** The master's URL, or the ZooKeeper URL for discovering the leading master. */
   readonly master: string | ZooKeeperUrl;
@@ -135,6 +136,7 @@ export async function runLocalAgent(options: LocalAgentOptions): Promise<void> {
         : createLocalLeaderWatch(electionOptions(master, AGENT_SESSION_MS, logger)),
     secret: secretFile === null ? undefined : readAgentSecret(secretFile),
     sandboxPathVolumes: options.sandboxPathVolumes,
+    switchesUser: options.switchesUser,
     workDirectory: resolve(options.workDirectory),
     executorCommand: [...thisProgram(), 'local', 'executor'],
     environment: process.env,

@@ -31,7 +31,12 @@ describe('options that cannot change', () => {
     store: ReturnType<typeof logs>,
     config: SchedulerConfig,
     stored: typeof withMember | null = withMember,
-  ) => await refuseFrozen(stored, { config, store: store as unknown as StateStore, log: silentLogger });
+  ) =>
+    await refuseFrozen(stored ?? record(), stored === null, {
+      config,
+      store: store as unknown as StateStore,
+      log: silentLogger,
+    });
 
   it('are rejected if they differ from the first start, as long as there are members', async () => {
     const store = logs();
@@ -40,7 +45,6 @@ describe('options that cannot change', () => {
     expect(store.entries).toHaveLength(1);
     for (const [changed, option, before, now] of [
       [framework({ role: 'other' }), '--role', CONFIG.framework.role, 'other'],
-      [framework({ user: 'root' }), '--user', CONFIG.framework.user, 'root'],
       [
         { ...CONFIG, storage: { ...CONFIG.storage, kind: 'sandbox' as const } },
         '--storage',
@@ -66,6 +70,14 @@ describe('options that cannot change', () => {
     await start(store, CONFIG);
     expect(store.entries).toHaveLength(1);
     store.fails = true;
-    await start(store, framework({ user: 'root' }));
+    expect(await start(store, framework({ role: 'other', user: 'root' }))).toBeUndefined();
+  });
+
+  it('tell the first user, whatever the option and the role have become', async () => {
+    const store = logs();
+    await start(store, CONFIG, null);
+    await start(store, framework({ role: 'other', user: 'etcd' }), record());
+
+    expect(await start(store, framework({ role: 'other', user: 'root' }))).toBe(CONFIG.framework.user);
   });
 });

@@ -24,7 +24,7 @@ async function subscribed({ mayRegisterAgain = true } = {}) {
       random: { next: () => 0.5 },
       log: silentLogger,
     },
-    frameworkInfo: { user: 'etcd', name: 'etcd', roles: ['etcd'] },
+    frameworkInfo: () => ({ user: 'etcd', name: 'etcd', roles: ['etcd'] }),
     record: () => record({ seats: [seat()] }),
     mayRegisterAgain: () => mayRegisterAgain,
     onEvent: () => undefined,

@@ -21,7 +21,7 @@ const IMAGE = { kind: 'image', image: 'etcd-mesos:0.1.0', etcdVersion: '3.6.17' 
 
 function input(changes: Partial<MemberTaskInput> = {}): MemberTaskInput {
   return {
-    framework: CONFIG.framework,
+    user: CONFIG.framework.user,
     artifact: CONFIG.artifact,
     owner: ownershipOf(seat(), { framework: 'etcd', cluster: 'cluster-1', epoch: 1 }),
     seat: seat(),
@@ -38,6 +38,8 @@ describe('the task of a member', () => {
     ['from an image', input({ artifact: { ...IMAGE, containerizer: 'mesos' } })],
     ['in docker', input({ artifact: { ...IMAGE, containerizer: 'docker' } })],
     ['from a checkout', input()],
+    ['under its own id', input({ user: 'own', artifact: { ...IMAGE, containerizer: 'mesos' } })],
+    ['under its own id in docker', input({ user: 'own', artifact: { ...IMAGE, containerizer: 'docker' } })],
   ])('%s has not changed', async (what, given) => {
     const json = JSON.stringify(memberTaskInfoOf(given), null, 2);
     await expect(`${json}\n`).toMatchFileSnapshot(`../../data/golden/task-${what.replaceAll(' ', '-')}.json`);

@@ -11,7 +11,7 @@ import { CONFIG, seat } from '../fixtures.ts';
 const infoOf = (port = 31_001, isTls = false) => {
   const one = seat({ ports: { peer: 31_000, client: port, supervisor: 31_002 } });
   return nameTaskInfoOf({
-    framework: CONFIG.framework,
+    user: CONFIG.framework.user,
     owner: ownershipOf(one, { framework: 'etcd', cluster: 'cluster-1', epoch: 1 }),
     seat: one,
     task: nameTaskIdOf('etcd-0', 'one', isTls),
@@ -31,7 +31,7 @@ describe('a name task', () => {
 
   it('announces the client port and the VIP, and the member’s task does not', () => {
     const member = memberTaskInfoOf({
-      framework: CONFIG.framework,
+      user: CONFIG.framework.user,
       artifact: CONFIG.artifact,
       owner: ownershipOf(seat(), { framework: 'etcd', cluster: 'cluster-1', epoch: 1 }),
       seat: seat(),

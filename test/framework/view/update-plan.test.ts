@@ -27,7 +27,7 @@ function cluster(updated: readonly string[], changes: Partial<ClusterRecord> = {
 
 const rollout = (changes: Partial<Rollout> = {}): Rollout => ({
   id: 'rollout-1',
-  target: targetOf(SPEC),
+  target: targetOf(SPEC, {}),
   scope: 'all',
   by: 'alice',
   openedAtMs: 1,
@@ -83,7 +83,7 @@ test('waits for an operator before changing the tarball, and warns that there wi
 
 test('does not promise the new tarball while only new options roll out', () => {
   const spec = { ...SPEC, etcd: { ...SPEC.etcd, flags: '--a=b' } };
-  const ours = cluster([], { rollout: rollout({ scope: 'options', target: targetOf(spec) }) });
+  const ours = cluster([], { rollout: rollout({ scope: 'options', target: targetOf(spec, {}) }) });
 
   const [first] = planOf(ours, 'update', { spec }).phases[0]?.steps ?? [];
 

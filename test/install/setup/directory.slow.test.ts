@@ -292,6 +292,7 @@ describe('on DC/OS', () => {
         '--disk-type=mount',
         '--archive-s3-path-style',
         '--log-level=warn',
+        '--user=keeper',
       ];
       const setup = await init(['--archive=s3://bucket/etcd', '--archive-copy=/mnt/copy', aws, ...more], {
         runWith,
@@ -302,6 +303,15 @@ describe('on DC/OS', () => {
       const { env, secrets } = renderApp(written);
       expect(env['AWS_SHARED_CREDENTIALS_FILE']).toBe('secrets/archive-s3-credentials');
       expect(Object.keys(secrets)).toHaveLength(runWith === 'dcos' ? 0 : Object.keys(setup.files).length);
+    },
+  );
+
+  test.for([[[]], [['--user=own']]] as const)(
+    'a secret store needs a typed user, and %j is none',
+    async ([flags]) => {
+      await expect(init([...NEEDED, ...flags], { runWith: 'dcos-secret-store' })).rejects.toThrow(
+        'needs a user for its scheduler',
+      );
     },
   );
 

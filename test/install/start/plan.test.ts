@@ -194,7 +194,7 @@ describe('a scheduler', () => {
     ['backups in /mnt/theirs', { ...installed(null, { archive: '/mnt/theirs' }), sighting: FAILED }],
     ['options cannot be read', { installed: { fingerprint: null, options: null }, sighting: FAILED }],
     ['--role cannot be changed', { values: { role: 'other' } }],
-    ['--user cannot be changed', { values: { user: 'other' }, sighting: SILENT }],
+    ['--role cannot be changed', { values: { role: 'another' }, sighting: SILENT }],
     ['--storage cannot be changed', { values: { storage: 'sandbox' }, replacesOther: true }],
     ['#move-the-state-to-zookeeper', { values: { 'zk-framework-persist': 'zk://zk:2181/a' } }],
     ['another key than the backups', { sighting: OTHER_KEY }],

@@ -22,11 +22,6 @@ describe('a launch is rejected with', () => {
     ['a container', { container: { type: 'MESOS' } }, 'The local Mesos does not support TaskInfo.container'],
     ['limits', { limits: {} }, 'The local Mesos does not support TaskInfo.limits'],
     [
-      'another user',
-      { command: { value: 'true', user: 'nobody' } },
-      'The local Mesos runs tasks as its own user',
-    ],
-    [
       'an HTTP health check',
       { health_check: { type: 'HTTP', http: { port: 80 } } },
       'The local Mesos does not support HTTP health checks',

@@ -3,7 +3,7 @@ import { resolveFollowOptions } from '../../../src/protocol/options/follower-rul
 import { resolveOptions } from '../../../src/protocol/options/option-sources.ts';
 import { type MemberDefaults, unchosenForCluster } from '../../../src/protocol/options/unchosen.ts';
 
-const SOUND: MemberDefaults = { user: 'etcd', etcdVersion: '3.6.18' };
+const SOUND: MemberDefaults = { etcdVersion: '3.6.18' };
 
 function lacking(flags: string, members: Partial<MemberDefaults> = {}): readonly string[] {
   const argv = `--master=m ${flags}`.trim().split(' ');
@@ -12,7 +12,9 @@ function lacking(flags: string, members: Partial<MemberDefaults> = {}): readonly
 }
 
 test('lists all that a new cluster lacks', () => {
-  expect(lacking('--zk-framework-persist=zk://a:2181/b', { user: 'root', etcdVersion: '3.4.23' })).toEqual([
+  expect(
+    lacking('--zk-framework-persist=zk://a:2181/b', { sharesUser: true, etcdVersion: '3.4.23' }),
+  ).toEqual([
     '--archive',
     '--archive-key-file',
     '--zk-auth-file',
@@ -27,8 +29,8 @@ test.for([
   '--archive=backups --archive-key-file=none',
   '--archive=backups --archive-key-file=key',
 ])('asks no more after %s', (backups) => {
-  const members = { user: 'root', etcdVersion: '3.4.23' };
-  expect(lacking(`${backups} --user=root --allow-defective-etcd`, members)).toEqual([]);
+  const members = { sharesUser: true, etcdVersion: '3.4.23' };
+  expect(lacking(`${backups} --user=nobody --allow-defective-etcd`, members)).toEqual([]);
 });
 
 test.for([

@@ -129,7 +129,7 @@ function showFramework(master: Master, framework: Framework) {
 }
 
 function showTask(task: Task) {
-  const { name, task_id, resources, labels, discovery, health_check, kill_policy } = task.info;
+  const { name, task_id, resources, labels, discovery, health_check, kill_policy, command } = task.info;
   return {
     name,
     task_id,
@@ -145,6 +145,7 @@ function showTask(task: Task) {
     ...(discovery === undefined ? {} : { discovery }),
     ...(health_check === undefined ? {} : { health_check }),
     ...(kill_policy === undefined ? {} : { kill_policy }),
+    ...(command?.user === undefined ? {} : { user: command.user }),
   };
 }
 

@@ -22,7 +22,7 @@ export function taskProblem(
     (task.agent_id.value === agent.id
       ? null
       : `Task uses invalid agent ${task.agent_id.value} while agent ${agent.id} is expected`) ??
-    unsupportedProblem(task, framework, config.healthCheckTypes, isInGroup) ??
+    unsupportedProblem(task, config.healthCheckTypes, isInGroup) ??
     commandProblem(task) ??
     killPolicyProblem(task) ??
     checkProblem(task.health_check, 'health check') ??
@@ -42,16 +42,11 @@ export function idProblem(id: string): string | null {
 
 function unsupportedProblem(
   task: TaskInfo,
-  { info }: Framework,
   healthCheckTypes: ReadonlySet<HealthCheck['type']>,
   isInGroup: boolean,
 ): string | null {
   const field = unsupportedFieldOf(task, isInGroup);
   if (field !== null) return `The local Mesos does not support TaskInfo.${field}`;
-  const user = task.command?.user;
-  if (user !== undefined && user !== info.user) {
-    return `The local Mesos runs tasks as its own user, not as CommandInfo.user '${user}'`;
-  }
   const healthCheck = task.health_check?.type ?? 'TCP';
   if (!healthCheckTypes.has(healthCheck))
     return `The local Mesos does not support ${healthCheck} health checks`;

@@ -53,7 +53,6 @@ const UNSUPPORTED: readonly Unsupported[] = [
       'REASON_CONTAINER_LAUNCH_FAILED',
   },
   { what: 'HTTP and COMMAND checks and health checks', answer: TASK_ERROR },
-  { what: 'A `CommandInfo.user` other than the framework’s', answer: TASK_ERROR },
   {
     what:
       'Operator calls other than GET_HEALTH, GET_VERSION, GET_MASTER, GET_AGENTS, GET_FRAMEWORKS, GET_TASKS, MARK_AGENT_GONE, ' +
@@ -90,7 +89,7 @@ const UNSUPPORTED: readonly Unsupported[] = [
   {
     what: 'Isolation',
     answer:
-      'As with `posix/*`: cpus, memory and disk are counted, but not limited. Tasks run as the agent’s user',
+      'As with `posix/*`: cpus, memory and disk are counted, but not limited. Tasks run as the agent’s user, unless it has `--switch-user` and their `CommandInfo` names one',
   },
   {
     what: 'URI schemes such as `ftp:`, `hdfs:` and `s3:`, and unpacking archives (`extract` is true by default)',
