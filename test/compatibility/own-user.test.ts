@@ -60,7 +60,9 @@ test('a cluster of 0.10 goes from nobody to its own user while a client writes',
   const writer = await trial.startWriter();
   await writer.awaitWrite();
   expect(before.record.seats.map((seat) => ownersOf(trial, seat))).toEqual([[NOBODY], [NOBODY], [NOBODY]]);
-  expect(before.record.seats.every((seat) => findsAsNobody(trial.volumeOf(seat), 'etcd-0'))).toBe(true);
+  expect(
+    before.record.seats.every((seat) => findsAsNobody(trial.volumeOf(seat), before.record.cluster)),
+  ).toBe(true);
 
   // The upgrade alone changes nothing, and can be taken back.
   await restart(PROGRAM, 'nobody');
@@ -94,7 +96,9 @@ test('a cluster of 0.10 goes from nobody to its own user while a client writes',
   const after = await trial.inStage('closed');
   const id = ownIdOf(after.record.cluster);
   expect(after.record.seats.map((seat) => ownersOf(trial, seat))).toEqual([[id], [id], [id]]);
-  expect(after.record.seats.some((seat) => findsAsNobody(trial.volumeOf(seat), 'etcd-0'))).toBe(false);
+  expect(after.record.seats.some((seat) => findsAsNobody(trial.volumeOf(seat), before.record.cluster))).toBe(
+    false,
+  );
   expect(await risks()).toEqual([]);
   await trial.expectAllWrites(after, writer.ledger);
 });
