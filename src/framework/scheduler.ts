@@ -47,7 +47,7 @@ import { createStatusWatch } from './members/status-watch.ts';
 import { MesosDriver } from './mesos/driver.ts';
 import { describeRemoval } from './mesos/registration.ts';
 import { createRecordKeeper } from './record-keeper.ts';
-import { resolveRestore } from './recovery/archive-queries.ts';
+import { previewRestore, resolveRestore } from './recovery/archive-queries.ts';
 import { createGateway, type Gateway } from './recovery/gateway.ts';
 import type { RecoveryPorts } from './recovery/recovery-ports.ts';
 import { createRecoveryWork, type RecoveryWork } from './recovery/recovery-work.ts';
@@ -239,7 +239,7 @@ function schedulerOf(parts: RunParts, tickets: Tickets): Scheduler {
     submit: commands.submit,
     measure: async () => await measureSpace(orders, monitor.snapshot()),
     fullNow: async (reason) => await archiving.fullNow(reason),
-    resolveRestore: async (request, isPreview) => await resolveRestore(parts, request, isPreview),
+    resolveRestore: (request, isPreview) => (isPreview ? previewRestore : resolveRestore)(parts, request),
     reports: parts.reports.list,
     knownReports: parts.reports.known,
     archiveWindow: archiving.window,

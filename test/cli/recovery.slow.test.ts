@@ -3,14 +3,14 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { plain } from '../../src/cli/common/colours.ts';
 import { renderReport } from '../../src/cli/recovery/report-table.ts';
 import { renderStatus } from '../../src/cli/status/status-table.ts';
-import { withoutDeletedFiles } from '../../src/protocol/api/recoveries.ts';
+import { type RestorePreview, withoutDeletedFiles } from '../../src/protocol/api/recoveries.ts';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
 import type { Hazard } from '../../src/protocol/record/move.ts';
 import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
 import type { OperatorCommand } from '../../src/reconcile/commands.ts';
 import { startApiServer } from '../../src/runtime/scheduler/api-server.ts';
 import { PROGRAM } from '../built-program.ts';
-import { apiOf, GENERATED } from '../framework/api/api-fixture.ts';
+import { apiOf, GENERATED, NO_RECOVERIES } from '../framework/api/api-fixture.ts';
 import { OUTLOOK, RECOVERY_REPORT, viewWith } from '../framework/sample-recovery.ts';
 import { sampleArchive } from '../framework/sample-view.ts';
 import { type CliResult, runCli } from './run-cli.ts';
@@ -23,6 +23,7 @@ async function run(
   answer: string,
   before: PublishedView | (() => PublishedView),
   report: RecoveryReport = RECOVERY_REPORT,
+  preview: Partial<RestorePreview> = {},
 ): Promise<Omit<CliResult, 'signal'> & { readonly commands: readonly OperatorCommand[] }> {
   const commands: OperatorCommand[] = [];
   const after = viewWith({ last: { ...report, tookMs: 1, loss: report.result?.loss ?? null } });
@@ -31,6 +32,7 @@ async function run(
     () =>
       apiOf(commands.length === 0 ? current() : after, {
         reports: () => Promise.resolve([report]),
+        resolveRestore: async (query) => ({ ...(await NO_RECOVERIES.resolveRestore(query)), ...preview }),
         submit: (command) => {
           commands.push(command);
           return Promise.resolve({ outcome: 'done', message: 'approved', recovery: report.id });
@@ -204,6 +206,26 @@ describe('restore --into-cluster', () => {
       (await run('restore --into-cluster --to 17', '\n', view)).stdout;
     expect(await ask({ ...viewWith({}), blocked: [...blocked] })).toContain('--allow-no-authentication');
     expect(await ask(viewWith({}))).not.toContain('authentication');
+  });
+
+  const kubernetes = { isCertain: true, retiredKeys: [], notCompared: null };
+  const running = { controllers: { leases: ['/registry/leases/a'], notObserved: null } };
+  const unread = { controllers: { leases: [], notObserved: 'no quorum' } };
+
+  test.for<[string, string, Partial<RestorePreview>, number, string]>([
+    [' --yes', 'y\n', running, 1, 'add --allow-running-controllers'],
+    [' --yes', '', { ...unread, kubernetes }, 1, 'may run'],
+    [' --yes', '', unread, 0, 'approved'],
+    [' --yes --allow-running-controllers', '', running, 0, 'kube-controller-manager runs'],
+    [' --allow-running-controllers', '\n', running, 1, 'Restore now?'],
+    ['', 'y\n\n', running, 1, 'Restore now?'],
+    ['', 'y\ny\n', running, 0, 'Go on although'],
+  ])('controllers need their own consent: "%s", %j, %j', async ([options, answer, preview, code, text]) => {
+    const args = `restore --into-cluster --to 17${options}`;
+    const result = await run(args, answer, viewWith({}), RECOVERY_REPORT, preview);
+
+    expect([result.code, result.commands.length]).toEqual([code, 1 - code]);
+    expect(result.stdout + result.stderr).toContain(text);
   });
 
   test.for([

@@ -125,3 +125,30 @@ test('another kube-apiserver serves the restored data without a restart', async 
   expect(lost.filter((ack) => !isReported(ack, report))).toEqual([]);
   expect(relists).toBeGreaterThan(0);
 });
+
+test('a restore asks while a controller manager that is not ours runs, and not once it has stopped', async (context) => {
+  skipWithoutKubernetes(context);
+  const trial = await startRecoveryTrial(context, { agents: 1 });
+  trial.start('--etcd-binary', releaseFrom(context, 5).path, '--archive', trial.archive, '--cluster-size=1');
+  await trial.settled('one member');
+  const { api, pids } = await startKubernetes(
+    context,
+    makeSecrets(trial.directory, 'secrets'),
+    `--etcd-servers=${(await trial.startProxy()).url} --etcd-prefix=/own`,
+    ['kube-controller-manager'],
+  );
+
+  const revision = await makeChain(api, 'a');
+  const { metadata } = await api.json<Stored>('GET', `${pathOf(CHAIN[2])}/a`);
+  await deleteChain(api, 'a');
+  await trial.awaitArchived(revision);
+
+  const refused = await trial.cli('restore', '--into-cluster', `--to=${revision}`, '--yes');
+  expect([refused.code, trial.record().epoch.number]).toEqual([1, 1]);
+  expect(refused.stdout).toContain('/own/leases/kube-system/kube-controller-manager');
+  expect(refused.stderr).toContain('--allow-running-controllers');
+
+  process.kill(pids[1] ?? Number.NaN, 'SIGKILL');
+  await restore(trial, revision);
+  await until('the restored objects', PHASE_MS_MAX, async () => (await uidsOf(api)).includes(metadata.uid));
+});

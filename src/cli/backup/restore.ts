@@ -8,15 +8,14 @@ import { parseNonEmpty, parsePath } from '../common/option-values.ts';
 import { printNote, printResult } from '../common/output.ts';
 import { addFollowerExample } from '../help/follower-examples.ts';
 import { SHARED_HEADINGS } from '../help/headings.ts';
-import { type ApprovalFlags, addApprovalOptions } from '../recovery/approval.ts';
+import { addApprovalOptions } from '../recovery/approval.ts';
+import type { RestoreFlags } from '../recovery/restore-cluster.ts';
 import { type ArchiveFlags, addArchiveOptions, MOMENT, parseEpoch, parseMoment } from './archive-flags.ts';
 import { progressOn } from './progress.ts';
 import { commandForFile, commandWithRaise } from './restore-command.ts';
 
-interface Flags extends ArchiveFlags, ApprovalFlags {
+interface Flags extends ArchiveFlags, RestoreFlags {
   readonly intoCluster?: true;
-  readonly to: string;
-  readonly epoch?: number;
   readonly snapshotFile?: string;
   readonly dataDir?: string;
   readonly name: string;
@@ -106,7 +105,11 @@ export function register(command: Command): void {
     .option('--all-hashes', `Check every recorded hash instead of a sample of ${HASHES_MAX}`)
     .option('--accept-mismatch', 'Keep the restored data even if a hash does not match')
     .optionsGroup(CLUSTER_HEADING)
-    .option('--into-cluster', 'Restore the cluster to the --to target from the scheduler’s archive');
+    .option('--into-cluster', 'Restore the cluster to the --to target from the scheduler’s archive')
+    .option(
+      '--allow-running-controllers',
+      'Restore although a kube-controller-manager runs, which may delete restored objects',
+    );
   addFollowerExample(addApprovalOptions(command), 'restore')
     .addHelpText(
       'after',

@@ -1,5 +1,7 @@
 import { createInterface, type Interface } from 'node:readline';
 
+const NOTHING_CHANGED = 'Nothing was changed.';
+
 /** Asks questions on stderr and reads the answers from stdin, which may be a pipe. */
 export class Questions {
   readonly #isAgreed: boolean;
@@ -13,8 +15,22 @@ export class Questions {
   }
 
   /** Unless the user agrees, prints `refusal` and sets the exit code to 1. */
-  async ask(question: string, refusal = 'Nothing was changed.'): Promise<boolean> {
-    if (this.#isAgreed) return true;
+  async ask(question: string, refusal = NOTHING_CHANGED): Promise<boolean> {
+    return this.#isAgreed || (await this.#ask(question, refusal, '--yes'));
+  }
+
+  /**
+   * Like {@link ask}, for a question that `--yes` does not answer (rule H3).
+   * @param flag the option that does
+   */
+  async askBeyondYes(question: string, flag: string): Promise<boolean> {
+    // A script that passes `--yes` expects no question, and its input may never end.
+    if (!this.#isAgreed || process.stdin.isTTY) return await this.#ask(question, NOTHING_CHANGED, flag);
+
+    return refuse(`${NOTHING_CHANGED} To go on all the same, add ${flag}.`);
+  }
+
+  async #ask(question: string, refusal: string, flag: string): Promise<boolean> {
     process.stderr.write(`${question} [y/N] `);
     const answer = await this.#readLine();
 
@@ -23,9 +39,7 @@ export class Questions {
 
     if (/^\s*y(es)?\s*$/i.test(answer ?? '')) return true;
 
-    process.stderr.write(`${refusal}${answer === null ? ' To skip the question, add --yes.' : ''}\n`);
-    process.exitCode = 1;
-    return false;
+    return refuse(answer === null ? `${refusal} To skip the question, add ${flag}.` : refusal);
   }
 
   /** Call this after the last question. An open pipe would keep the process alive. */
@@ -44,6 +58,12 @@ export class Questions {
     const { done, value } = await this.#input.lines.next();
     return done === true ? null : value;
   }
+}
+
+function refuse(text: string): false {
+  process.stderr.write(`${text}\n`);
+  process.exitCode = 1;
+  return false;
 }
 
 /** Asks a command's only question. */

@@ -1,4 +1,5 @@
-import type { KubernetesPreview } from '../../protocol/api/recoveries.ts';
+import { printable } from '../../base/printable-text.ts';
+import type { KubernetesPreview, RestorePreview } from '../../protocol/api/recoveries.ts';
 
 /* A raised revision makes Kubernetes list its objects again, but does not clear what its programs have concluded. */
 
@@ -9,13 +10,29 @@ const OTHERS = 'restart kube-scheduler, the kubelets and your operators';
 export const AFTER_RESTORE = `Now start or restart kube-controller-manager. Then ${OTHERS}.`;
 export const AFTER_LOSS = `if Kubernetes uses this cluster, restart kube-controller-manager afterwards: ${COLLECTOR}. Then ${OTHERS}`;
 
-/** The paragraphs that a restore's preview has about Kubernetes. */
-export function restoreWarnings({ isCertain, retiredKeys, notCompared }: KubernetesPreview): string[] {
-  const lead = isCertain ? 'The data is Kubernetes’. Stop' : 'If the data is Kubernetes’, stop';
-  const warnings = [
-    `${lead} kube-controller-manager on every control plane until the restore has finished: ${COLLECTOR}. ` +
-      `Afterwards, ${OTHERS}.`,
-  ];
+const STOP_CONTROLLERS =
+  `kube-controller-manager on every control plane until the restore has finished: ${COLLECTOR}. ` +
+  `Afterwards, ${OTHERS}.`;
+
+/** Says that a controller manager runs, or may run, which needs a consent of its own. Returns `null` otherwise. */
+export function describeRunningControllers({ controllers, kubernetes }: RestorePreview): string | null {
+  if (controllers === undefined) return null;
+
+  const { leases, notObserved } = controllers;
+  if (leases.length > 0)
+    return `WARNING: a kube-controller-manager runs, and renews ${printable(leases.join(', '))}. Stop ${STOP_CONTROLLERS}`;
+  if (notObserved === null || kubernetes?.isCertain !== true) return null;
+
+  return `WARNING: a kube-controller-manager may run. Its lease was not seen to expire (${notObserved}). Stop ${STOP_CONTROLLERS}`;
+}
+
+/** For a controller manager that holds no lease, as under `--leader-elect=false`. */
+export function describeUnseenControllers({ isCertain }: KubernetesPreview): string {
+  return `${isCertain ? 'The data is Kubernetes’. Stop' : 'If the data is Kubernetes’, stop'} ${STOP_CONTROLLERS}`;
+}
+
+export function encryptionWarnings({ retiredKeys, notCompared }: KubernetesPreview): string[] {
+  const warnings: string[] = [];
 
   if (retiredKeys.length > 0) {
     warnings.push(

@@ -5,12 +5,17 @@ import { option, sentences } from '../../base/message.ts';
 import { type RestorePreview, restorePreviewSchema } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { paintFor } from '../common/colours.ts';
-import { confirm } from '../common/confirm.ts';
+import { Questions } from '../common/confirm.ts';
 import { printNote } from '../common/output.ts';
 import { connect } from '../common/scheduler-flags.ts';
 import { labelledLines, paragraph, textOf } from '../common/text-layout.ts';
 import { type ApprovalFlags, approve, assertHostsOff, previewStream, printConsequences } from './approval.ts';
-import { AFTER_RESTORE, restoreWarnings } from './kubernetes-advice.ts';
+import {
+  AFTER_RESTORE,
+  describeRunningControllers,
+  describeUnseenControllers,
+  encryptionWarnings,
+} from './kubernetes-advice.ts';
 import { RecoveryCommandError } from './recovery-error.ts';
 
 const CONSEQUENCE =
@@ -22,10 +27,14 @@ const AUTHENTICATION =
   'If authentication was disabled then, the restore is cancelled after the members have been stopped, ' +
   'unless you add --allow-no-authentication.';
 
+export interface RestoreFlags extends ApprovalFlags {
+  readonly to: string;
+  readonly epoch?: number;
+  readonly allowRunningControllers?: true;
+}
+
 /** Runs `etcd-mesos restore --into-cluster`. */
-export async function restoreIntoCluster(
-  flags: ApprovalFlags & { readonly to: string; readonly epoch?: number },
-): Promise<void> {
+export async function restoreIntoCluster(flags: RestoreFlags): Promise<void> {
   // Validate the target here, so that a mistake gives the same error and exit code as in an offline restore.
   parseTarget(flags.to);
   const client = await connect(flags);
@@ -49,16 +58,34 @@ export async function restoreIntoCluster(
     view.recovery.outlook?.authentication ??
     view.authentication ??
     view.blocked.some(({ code }) => code === 'needs-user');
-  const consequences = [CONSEQUENCE];
+  const { kubernetes } = preview;
+  const running = describeRunningControllers(preview);
+  const ofControllers = running ?? (kubernetes && describeUnseenControllers(kubernetes));
+
+  const consequences = ofControllers === undefined ? [CONSEQUENCE] : [ofControllers, CONSEQUENCE];
   if (hasAuthentication) consequences.push(AUTHENTICATION);
-  if (preview.kubernetes !== undefined) consequences.push(...restoreWarnings(preview.kubernetes));
+  if (kubernetes !== undefined) consequences.push(...encryptionWarnings(kubernetes));
   printConsequences(flags, consequences);
-  if (!(await confirm('Restore now?', flags))) return;
+  if (!(await isAgreed(flags, running !== null))) return;
+
   const { target, full: to = target, epoch } = preview.point;
   await approve(client, flags, { path: '/v1/restore', body: { to, epoch, replaces } });
 
   const hasSucceeded = flags.wait === true && (process.exitCode ?? 0) === 0;
-  if (hasSucceeded && preview.kubernetes?.isCertain) stream.write(textOf(['', ...paragraph(AFTER_RESTORE)]));
+  if (hasSucceeded && kubernetes?.isCertain) stream.write(textOf(['', ...paragraph(AFTER_RESTORE)]));
+}
+
+async function isAgreed(flags: RestoreFlags, hasControllers: boolean): Promise<boolean> {
+  const questions = new Questions(flags);
+  try {
+    if (hasControllers && flags.allowRunningControllers !== true) {
+      const question = 'Go on although the controllers may delete restored objects?';
+      if (!(await questions.askBeyondYes(question, '--allow-running-controllers'))) return false;
+    }
+    return await questions.ask('Restore now?');
+  } finally {
+    questions.close();
+  }
 }
 
 function previewLines(

@@ -19,6 +19,8 @@ import type { Archive } from '../../backup/log/archive.ts';
 import { withNewestFullOf } from '../../backup/recovery/lent-full.ts';
 import { targetOf } from '../../backup/restore/restore-target.ts';
 import { ArchiveStoreError } from '../../backup/store/store-port.ts';
+import { withDeadline } from '../../base/deadline.ts';
+import { describeError } from '../../base/errors.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { ObservedArchive } from '../../reconcile/observation.ts';
@@ -41,6 +43,11 @@ export interface Archiving extends Omit<ConfiguredArchiving, 'observe' | 'view'>
   view(): PublishedArchive | null;
 }
 
+export interface StoredKey {
+  readonly modRevision: bigint;
+  readonly value: Uint8Array;
+}
+
 const notConfigured = (): Promise<never> =>
   Promise.reject(new ArchiveError('missing', 'no archive is configured'));
 
@@ -54,6 +61,7 @@ export const NO_ARCHIVING: Archiving = {
   places: [],
   survey: () => Promise.resolve([]),
   openSource: notConfigured,
+  readKey: notConfigured,
   flush: () => Promise.resolve(),
   observe: () => null,
   view: () => null,
@@ -61,6 +69,7 @@ export const NO_ARCHIVING: Archiving = {
 };
 
 const HURRIED_MS = 5_000;
+const READ_KEY_MS = 3_000;
 
 /** Keeps every place up to date while this scheduler is active. The cluster keeps running even if that fails. */
 export class ConfiguredArchiving implements AfterPass<ArchivePass> {
@@ -184,6 +193,27 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
   /** Waits until all buffered and spooled revisions are stored. Rejects if the archiver makes no progress. */
   async flush(signal: AbortSignal): Promise<void> {
     await this.#upkeep.archive.role.flush(signal);
+  }
+
+  /** A linearizable read, from the first member that answers. Rejects if none does. */
+  async readKey(key: Uint8Array, signal: AbortSignal): Promise<StoredKey | null> {
+    const { access, passes, clock } = this.#upkeep.shared;
+    let failure = 'none of them serves';
+
+    for (const { url } of passes.members) {
+      const client = access.connectToHistory?.(url);
+      if (client === undefined) break;
+
+      try {
+        return await withDeadline(clock, READ_KEY_MS, signal, (within) => client.get(key, 0n, within));
+      } catch (error) {
+        signal.throwIfAborted();
+        failure = describeError(error);
+      } finally {
+        client.close();
+      }
+    }
+    throw new Error(`the members cannot be read: ${failure}`);
   }
 
   observe(): ObservedArchive {

@@ -14,6 +14,7 @@ import type { Survey } from '../../reconcile/places/sight.ts';
 import type { Archiving } from '../archiving/archiving.ts';
 import { openRestoreSource, type RestorePlaces } from '../archiving/restore-source.ts';
 import { type PreviewPlaces, previewForKubernetes } from './kubernetes-preview.ts';
+import { findRunningControllers, type KeyReader } from './running-controllers.ts';
 
 const RESOLVE_MS = 25_000;
 
@@ -63,6 +64,23 @@ export function surveyFor(
       ...(pointProblem !== null && { pointProblem }),
     };
   };
+}
+
+/** Adds to the preview which controllers run. Their leases are watched while the backups are read. */
+export async function previewRestore(
+  parts: { readonly archiving: PreviewPlaces & KeyReader; readonly clock: Clock },
+  query: RestoreQuery,
+): Promise<RestorePreview> {
+  const ended = new AbortController();
+  try {
+    const [preview, controllers] = await Promise.all([
+      resolveRestore(parts, query, true),
+      findRunningControllers(parts, RESOLVE_MS, ended.signal),
+    ]);
+    return { ...preview, controllers };
+  } finally {
+    ended.abort();
+  }
 }
 
 /** @param isPreview whether a person will read the answer, so that it is worth some seconds to look at the data */

@@ -145,6 +145,15 @@ const kubernetesPreviewSchema = z.object({
 });
 export type KubernetesPreview = z.infer<typeof kubernetesPreviewSchema>;
 
+/** The controller managers of Kubernetes that nothing would restart after a restore. */
+const runningControllersSchema = z.object({
+  /** The keys of their leases. */
+  leases: z.array(z.string()),
+  /** Why there may be more of them, or `null`. */
+  notObserved: z.string().nullable(),
+});
+export type RunningControllers = z.infer<typeof runningControllersSchema>;
+
 /** The response to `GET /v1/restore`. `atMs` is when the revision was archived, or `null` if that is unknown. */
 export const restorePreviewSchema = z.object({
   point: archivePointSchema,
@@ -158,6 +167,8 @@ export const restorePreviewSchema = z.object({
   source: z.string().optional(),
   /** Absent for other data, and up to release 0.7. */
   kubernetes: kubernetesPreviewSchema.optional(),
+  /** Absent up to release 0.10. */
+  controllers: runningControllersSchema.optional(),
 });
 export type RestorePreview = z.infer<typeof restorePreviewSchema>;
 

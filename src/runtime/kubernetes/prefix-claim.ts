@@ -6,6 +6,7 @@ import { jsonOf } from '../../base/body.ts';
 import type { KeyValueFields } from '../../etcd/messages.ts';
 import { EtcdError } from '../../etcd/port.ts';
 import type { UndoClient } from '../../etcd/undo-port.ts';
+import { CLAIM_NAME } from '../../undo/kubernetes/keys.ts';
 import { type ClusterKeys, certifiedKeysIn } from './cluster-keys.ts';
 import { ControlPlaneError } from './control-plane-error.ts';
 
@@ -14,7 +15,6 @@ import { ControlPlaneError } from './control-plane-error.ts';
  * with the state that it describes.
  */
 
-const CLAIM_NAME = 'etcd-mesos-claim';
 /** Every Kubernetes that has ever started has this object. */
 const FIRST_OBJECT = 'namespaces/kube-system';
 /** These have the CA of a Kubernetes that made no claim. */

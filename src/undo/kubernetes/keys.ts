@@ -6,6 +6,9 @@
 
 export const ETCD_PREFIX_DEFAULT = '/registry';
 
+/** The key below a prefix with which our package's control plane claims it. */
+export const CLAIM_NAME = 'etcd-mesos-claim';
+
 export interface ObjectKey {
   readonly key: string;
   readonly etcdPrefix: string;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Place } from '../../../src/archiving/places.ts';
-import { restoreWarnings } from '../../../src/cli/recovery/kubernetes-advice.ts';
+import { encryptionWarnings } from '../../../src/cli/recovery/kubernetes-advice.ts';
 import { resolveRestore } from '../../../src/framework/recovery/archive-queries.ts';
 import type { PreviewPlaces } from '../../../src/framework/recovery/kubernetes-preview.ts';
 import type { KubernetesPreview } from '../../../src/protocol/api/recoveries.ts';
@@ -69,12 +69,13 @@ test('other data gets no advice about Kubernetes', async () => {
   expect(await preview({ [SECRET]: 'old' }, { [SECRET]: 'new' })).toBeUndefined();
 });
 
-test('backups that cannot be read only warn, and the controllers are still named', async () => {
+test('backups that cannot be read only warn, and the data is still known to be Kubernetes’', async () => {
   const found = await preview(HEARTBEAT, { [SECRET]: 'new' }, () =>
     Promise.reject(new Error('the disk is full')),
   );
-  expect(restoreWarnings(found ?? expect.unreachable()).join()).toMatch(
-    /Stop kube-controller-manager.*not compared: the disk is full/,
+  expect(found?.isCertain).toBe(true);
+  expect(encryptionWarnings(found ?? expect.unreachable()).join()).toContain(
+    'not compared: the disk is full',
   );
 });
 
