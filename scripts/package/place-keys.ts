@@ -1,3 +1,4 @@
+import { NONE } from '../../src/protocol/options/declined.ts';
 import { matching, pathKind } from '../../src/protocol/options/option-kinds.ts';
 import type { OptionKey } from '../../src/protocol/options/options.ts';
 import { PLACE_OPTIONS, type PlacePrefix, prefixed } from '../../src/protocol/stores/place-options.ts';
@@ -21,13 +22,14 @@ export const URL_PROPERTIES: Properties = Object.fromEntries(
     const { example, pattern } = STORE_KINDS[scheme];
     const archive =
       `Where backups are stored in ${scheme.toUpperCase()}, as ${example}. Each cluster needs its own archive. ` +
-      'There are no backups unless you set this or archive.directory.';
+      `A new cluster needs this or archive.directory. With ${NONE}, there are no backups.`;
     const copy =
       `A second backup location, as ${example}, to which the archive is copied continuously. ` +
-      'A recovery reads it if the archive is lost.';
+      `A recovery reads it if the archive is lost. Only ${NONE} ends the copying.`;
+    const values = matching(new RegExp(`^${NONE}$|${pattern.source}`));
     return [
-      [urlKey('archive', scheme), { description: archive, ...matching(pattern) }],
-      [urlKey('archiveCopy', scheme), { description: copy, ...matching(pattern) }],
+      [urlKey('archive', scheme), { description: archive, ...values }],
+      [urlKey('archiveCopy', scheme), { description: copy, ...values }],
     ];
   }),
 );

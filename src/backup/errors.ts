@@ -6,6 +6,8 @@ export class ArchiveError extends CodedError<
   | 'corrupt'
   /** The archive was written by a newer release. */
   | 'unsupported'
+  /** The options no longer name the location, and do not decline it either. */
+  | 'forgotten'
   /** A required object does not exist. */
   | 'missing'
   /** The store contains an archive with a different ID than expected. */

@@ -103,6 +103,7 @@ export const LOG_KINDS = [
   'comparisons',
   'owners',
   'catalogues',
+  'locations',
 ] as const;
 export type LogKind = (typeof LOG_KINDS)[number];
 export const LOG_ENTRIES_MAX = 200;

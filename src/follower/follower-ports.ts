@@ -6,6 +6,7 @@ import type { FollowedCluster, FollowedClusterOptions } from '../backup/follow/f
 import { CodedError } from '../base/errors.ts';
 import type { Ids } from '../base/ports.ts';
 import type { PublishedArchive } from '../protocol/api/archive-view.ts';
+import type { Locations } from '../protocol/options/forgotten-locations.ts';
 
 export interface FollowedEpoch {
   readonly archiveId: string;
@@ -34,6 +35,8 @@ export interface FollowerState {
   readonly foreignArchiveId?: string | undefined;
   /** Set while the second location has not been compared since the follower created the archive, or began to write. */
   readonly copyUncheckedSince?: 'creation' | 'claim' | undefined;
+  /** The locations of its options, with a second one that they have forgotten since (rule D2). */
+  readonly locations?: Locations | undefined;
   /** By these, it notices an empty or older location (rule F9). */
   readonly catalogues?: KnownVersions | undefined;
 }

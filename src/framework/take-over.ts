@@ -102,7 +102,8 @@ async function startOf(input: TakeOverInput, signal: AbortSignal): Promise<Start
     !isUninstalling(stored)
   )
     ports.admission?.assertNewCluster();
-  if (lacksFirstArchive(stored) && config.uninstall === null) await ports.admission?.assertFirstArchive();
+  if (lacksFirstArchive(stored, ports.archive?.givenUp ?? null) && config.uninstall === null)
+    await ports.admission?.assertFirstArchive();
   const isGivingUp = stored.epoch.phase === 'adopting' && config.bootstrap === 'restore';
   const current = isGivingUp
     ? await withArchivedEpoch(stored, input, input.monitor.onStartWait, signal)

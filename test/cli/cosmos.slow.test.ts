@@ -22,6 +22,7 @@ interface Request {
 
 const DEFAULTS = { node: { count: 3, mem: 2048 } };
 const INSTALLED = { service: { name: '/team/etcd' }, node: { mem: 4096 } };
+const ARCHIVED = { ...INSTALLED, archive: { directory: '/mnt/archive' } };
 const DCOS_ETCD = ['--as-dcos-subcommand', '--name=/team/etcd'];
 
 const packaged = (name: string): Buffer => readFileSync(join(import.meta.dirname, '../../package', name));
@@ -180,7 +181,21 @@ describe.skipIf(lacks('openssl'))('with the DC/OS package manager', () => {
     );
   });
 
+  test.for([
+    ['answers', sampleView({ archive: sampleArchive() })],
+    ['is silent', null],
+  ] as const)('only none ends the backups of a scheduler that %s', async ([, shown], context) => {
+    [stored, view] = [ARCHIVED, shown];
+    const replaceWith = (options: object) =>
+      dcosEtcd('update', 'start', '--replace', optionsFile(context, JSON.stringify(options)));
+
+    const { code, stderr } = await replaceWith(INSTALLED);
+    expect([code, stderr, stored]).toEqual([1, expect.stringContaining('archive.s3_url=none'), ARCHIVED]);
+    expect(await replaceWith({ ...INSTALLED, archive: { s3_url: 'none' } })).toMatchObject({ code: 0 });
+  });
+
   test('an update warns that it loses the buffered revisions', async (context) => {
+    stored = ARCHIVED;
     view = sampleView({
       archive: sampleArchive({ state: 'away', archivedRevision: '7', seenRevision: '90' }),
     });

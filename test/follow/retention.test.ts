@@ -37,3 +37,26 @@ test('each location keeps its retention at a start without the options, and take
     [364, 9],
   ]);
 });
+
+test('a second location that the options forget is missed, until none is typed', async (context) => {
+  const trial = await startTrial(context);
+  const own = { 'state-dir': trial.path('state') };
+  const first = await trial.follow({ ...own, 'archive-copy': trial.path('second') });
+  await keptBy(first);
+  await first.stop();
+
+  const forgetful = await trial.follow(own);
+  const { archive } = await forgetful.awaitView(
+    'backups beside a second location that is missed',
+    (view) => view.archive.state === 'following' && view.archive.copy?.state === 'refused',
+  );
+  expect(archive.copy?.problem).toContain('--archive-copy=none');
+  await forgetful.stop();
+
+  for (const options of [{ ...own, 'archive-copy': 'none' }, own]) {
+    const follower = await trial.follow(options);
+    const view = await follower.awaitView('backups', (one) => one.archive.state === 'following');
+    expect(view.archive.copy).toBeUndefined();
+    await follower.stop();
+  }
+});

@@ -80,3 +80,32 @@ test('a scheduler that starts in order to uninstall first archives the last writ
   await trial.recovered(2);
   expect([logged('restoring cluster'), logged('the restore waits')]).toEqual([true, false]);
 });
+
+test('a recovery does not take a forgotten archive for absent', async (context) => {
+  // An empty variable is no value, and keeps the trial from typing `none`.
+  const environment = { ETCD_MESOS_ARCHIVE: '', ETCD_MESOS_ARCHIVE_KEY_FILE: '' };
+  const trial = await startRecoveryTrial(context, { agents: 1, environment });
+  const backups = [`--archive=${trial.archive}`, `--archive-key-file=${join(trial.directory, 'key')}`];
+  trial.start('--cluster-size=1', ...backups);
+  const clients = await trial.startClients();
+  const archived = await clients.awaitWrites(1);
+  await trial.awaitArchived(archived);
+  await trial.scheduler().stop();
+
+  trial.start();
+  const { record } = await trial.settled('the member');
+  await trial.hosts.powerOff(...record.seats);
+  await trial.hosts.replace(...record.seats);
+  await until('the recovery to miss the archive', PHASE_MS_MAX, async () => {
+    const { outlook } = (await trial.scheduler().view()).recovery;
+    return outlook?.unread?.includes('--archive is not set') === true;
+  });
+  await trial.expectNoRecovery();
+  await trial.scheduler().stop();
+
+  trial.start(...backups, '--auto-reseed=false');
+  await trial.awaitOutlook('asking');
+  await trial.command('recover', '--yes');
+  const { result } = await trial.recovered(2);
+  expect(BigInt(result?.file.revision ?? 0)).toBeGreaterThanOrEqual(archived);
+});

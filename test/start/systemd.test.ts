@@ -30,7 +30,7 @@ test('the services get the files and rights that their options need, and no more
   succeeded(await start());
   expect(await privileges()).toBe('no\n');
 
-  edit({ 'power-check-command': undefined, 'archive-copy': undefined, 'archive-copy-key-file': undefined });
+  edit({ 'power-check-command': undefined, 'archive-copy': 'none', 'archive-copy-key-file': undefined });
   expect(succeeded(await start())).toContain('No option names /etc/etcd-mesos-etcd/copy.key');
   expect(await run('ls /etc/etcd-mesos-etcd')).toBe(
     'archive.key\ncopy.key\noptions.json\norder-key.pem\nroles\n',

@@ -37,13 +37,13 @@ export interface FirstStart {
 /** Refuses to create what the operator has not made the choices for (rule D1). */
 export interface Admission {
   assertNewCluster(): void;
-  /** For an existing cluster that has had no archive so far. */
+  /** For an existing cluster that has had no archive so far, or has given it up. */
   assertFirstArchive(): Promise<void>;
 }
 
-/** Whether an archive would be the first of a cluster that has run without one. */
-export function lacksFirstArchive({ archive, epoch }: ClusterRecord): boolean {
-  return archive == null && epoch.phase === 'formed';
+/** Whether an archive would be the first of a cluster that has run without one, or has given its own up. */
+export function lacksFirstArchive({ archive, epoch }: ClusterRecord, givenUp: string | null): boolean {
+  return (archive == null || archive.id === givenUp) && epoch.phase === 'formed';
 }
 
 export type OnWait = Monitor['onStartWait'];

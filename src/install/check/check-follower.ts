@@ -5,13 +5,14 @@ import type { Clock } from '../../base/ports.ts';
 import { knownArchiveOf, openFollowedArchive } from '../../follower/followed-archive.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
 import type { ResolvedFollowOptions } from '../../protocol/options/follower-rules.ts';
+import { findForgotten } from '../../protocol/options/forgotten-locations.ts';
 import type { PlacePrefix } from '../../protocol/stores/place-options.ts';
 import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
 import { assertMayCreateKeyFiles } from '../../runtime/archive/new-archive-key.ts';
 import { assertApart } from '../../runtime/archive/scheduler-archive.ts';
 import { openerOf, placeOf } from '../../runtime/archive/scheduler-places.ts';
 import { openFollowerSecurity } from '../../runtime/follower/follower-server.ts';
-import { readFollowerState } from '../../runtime/follower/follower-state.ts';
+import { readFollowerState, usedLocationsIn } from '../../runtime/follower/follower-state.ts';
 import { admitArchive } from '../../runtime/follower/new-archive.ts';
 import { probeEtcd } from '../../runtime/http/etcd-probe.ts';
 import { openExternalEtcd } from '../../runtime/http/external-etcd.ts';
@@ -27,7 +28,7 @@ import {
   TOPIC_MS_MAX,
 } from './check-line.ts';
 import { SILENT } from './check-master.ts';
-import { judgeWritable } from './check-storage.ts';
+import { judgeOmission, judgeWritable } from './check-storage.ts';
 
 /**
  * Opens what a follower with these options would open. It takes no lock and no port, so it works beside a follower that
@@ -98,7 +99,12 @@ async function checkCopy(
   clock: Clock,
   signal: AbortSignal,
 ): Promise<readonly Judged[]> {
-  if (options.archiveCopy === null) return [];
+  if (options.archiveCopy === null) {
+    // A state that cannot be read has its own line.
+    const state = await readFollowerState(options.stateDir).catch(() => null);
+    return judgeOmission('archiveCopy', findForgotten(options, usedLocationsIn(state, options)));
+  }
+
   const location = placeOf(options.archiveCopy, options, 'archiveCopy');
   const copy = await readLocation('archiveCopy', location, options, clock, signal);
 

@@ -11,11 +11,18 @@ import { lacksFirstArchive } from '../../framework/adoption/first-start.ts';
 import { findOurs } from '../../framework/adoption/found-seats.ts';
 import { FOLLOWED_HINT } from '../../framework/adoption/initial-data.ts';
 import { NONE } from '../../protocol/options/declined.ts';
+import {
+  describeOmission,
+  findForgotten,
+  type Locations,
+  NO_LOCATIONS,
+} from '../../protocol/options/forgotten-locations.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { isKeyUnchosen, newArchiveRefusal } from '../../protocol/options/unchosen.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { PlaceName } from '../../protocol/record/recovery.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
+import type { PlacePrefix } from '../../protocol/stores/place-options.ts';
 import { type ArchiveLocation, openArchiveStore } from '../../runtime/archive/archive-place.ts';
 import { assertMayCreateKeyFiles, findAbsentKeyFiles } from '../../runtime/archive/new-archive-key.ts';
 import { archiveAccessOf } from '../../runtime/archive/scheduler-archive.ts';
@@ -24,6 +31,7 @@ import { createSystemIds } from '../../runtime/machine/ids.ts';
 import { nearestExisting } from '../../runtime/machine/make-directory.ts';
 import { mayBeginArchive } from '../../runtime/scheduler/admission.ts';
 import { ownUserName } from '../../runtime/scheduler/scheduler-config.ts';
+import { readUsedLocations } from '../../runtime/state/location-log.ts';
 import { openStateToRead } from '../../runtime/state/scheduler-state.ts';
 import { type Judged, judged } from './check-line.ts';
 import { type SeenMesos, SILENT } from './check-master.ts';
@@ -44,6 +52,25 @@ export async function readRecord(options: SchedulerOptions): Promise<ClusterReco
   }
 }
 
+export async function readStoredLocations(options: SchedulerOptions): Promise<Locations> {
+  const state = await openStateToRead(options, SILENT);
+  try {
+    const bytes = await state.recordBytes();
+    return await readUsedLocations(bytes && parseRecord(bytes), state);
+  } finally {
+    await state.close();
+  }
+}
+
+/** Returns no line unless the options have forgotten the location. */
+export function judgeOmission(key: PlacePrefix, forgotten: Locations): readonly Judged[] {
+  const location = forgotten[key];
+  if (location === null) return [];
+
+  const { problem, advice } = describeOmission(key, location);
+  return [judged('failed', problem, advice)];
+}
+
 export function judgeState({ zkState, stateDir }: SchedulerOptions, record: ClusterRecord | null): Judged {
   const holds = `${zkState ?? stateDir} holds ${record ? `the cluster ${record.cluster}` : 'no cluster yet'}`;
   return judged('passed', `${holds}, and can be written${zkState === null ? asUser() : ''}`);
@@ -62,7 +89,7 @@ export async function checkPlace(
 ): Promise<readonly Judged[]> {
   const of = name === 'copy' ? 'archiveCopy' : 'archive';
   const given = options[of];
-  if (given === null) return name === 'copy' ? [] : [judgeNoBackups(options)];
+  if (given === null) return await checkAbsence(of, options);
 
   const record = await known.record.catch(() => null);
   const newKeyFiles = mayBeginArchive(options, record) ? await findAbsentKeyFiles(options) : [];
@@ -88,7 +115,8 @@ export async function checkPlace(
   const holds = `${given} holds ${archive ? `the archive of the cluster ${archive.owner}` : 'no archive yet'}`;
   if (access.rehearsed)
     return [judged(archive ? 'passed' : 'warning', `${holds}. A rehearsal only reads it`)];
-  const isFirst = name === 'archive' && !archive && record !== null && lacksFirstArchive(record);
+  const isFirst =
+    name === 'archive' && !archive && record !== null && lacksFirstArchive(record, options.archiveGivenUp);
   if (isFirst && isKeyUnchosen(options)) throw newArchiveRefusal(given);
   const own = name === 'archive' && record?.archive?.made === true ? record.archive : null;
   if (!archive && own !== null && own.id !== options.archiveGivenUp)
@@ -110,6 +138,14 @@ export async function checkPlace(
       ];
   }
   return [await judgeWritable(placeOf(given, options, of), holds, signal)];
+}
+
+async function checkAbsence(key: PlacePrefix, options: SchedulerOptions): Promise<readonly Judged[]> {
+  // A state that cannot be read has its own line.
+  const used = await readStoredLocations(options).catch(() => NO_LOCATIONS);
+
+  const omission = judgeOmission(key, findForgotten(options, used));
+  return omission.length > 0 || key === 'archiveCopy' ? omission : [judgeNoBackups(options)];
 }
 
 function judgeNoBackups({ declined }: SchedulerOptions): Judged {

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
-import { isDeclined, NONE } from '../../protocol/options/declined.ts';
+import { NONE } from '../../protocol/options/declined.ts';
 import { isBucket, isValues, type Values } from '../../protocol/options/directory-options.ts';
 import { contradiction } from '../../protocol/options/option-reading.ts';
 import { OptionsError } from '../../protocol/options/option-sources.ts';
@@ -19,12 +19,15 @@ export const readPackageFile = (name: string): Promise<string> =>
     'utf8',
   );
 
+/** The package mounts whatever the key for a directory names, so `none` cannot stand there. */
+const takesUrlKey = (location: Setup['given']['archive']): boolean => location === NONE || isBucket(location);
+
 /** The package's key for each of `OPTION_KEYS`, or the flag if there is none. The template says which sets an option. */
 export async function packageKeysFor({ archive, archiveCopy }: Setup['given']): Promise<readonly string[]> {
   const template = await readPackageFile('marathon.json.mustache');
   const ambiguous: Partial<Record<OptionKey, string>> = {
-    archive: isBucket(archive) ? 'archive.s3_url' : 'archive.directory',
-    archiveCopy: isBucket(archiveCopy) ? 'archive.copy_s3_url' : 'archive.copy_directory',
+    archive: takesUrlKey(archive) ? 'archive.s3_url' : 'archive.directory',
+    archiveCopy: takesUrlKey(archiveCopy) ? 'archive.copy_s3_url' : 'archive.copy_directory',
     archiveS3CredentialsFile: 'archive.s3_credentials_secret',
     masterCaFile: 'mesos.ca_secret',
   };
@@ -55,7 +58,7 @@ export async function packageOptionsOf(setup: Setup, stored: Values): Promise<Va
   for (const [at, key] of OPTION_KEYS.entries()) {
     const [value, file, flag] = [setup.given[key], setup.files[key], `--${optionSpec(key).name}`];
     // The package would take the word for the name of a file.
-    if (isDeclined(key, value))
+    if (key === 'archiveKeyFile' && value === NONE)
       throw new OptionsError([
         contradiction(flag, `the DC/OS package has no ${flag}=${NONE}`, 'Remove this option.'),
       ]);

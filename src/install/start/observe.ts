@@ -15,6 +15,7 @@ import { newFileSteps } from './new-key.ts';
 import { beginsAfterUninstall } from './old-backups.ts';
 import { LOCATION_KEYS, type Observation } from './plan.ts';
 import type { Platform, Settings, Sighting, Wanted } from './platform.ts';
+import { findUsedLocations } from './used-locations.ts';
 import type { Waiter } from './waiting.ts';
 
 /** A scheduler that is just starting gets this long to say what it has. */
@@ -34,6 +35,7 @@ export async function observe(wanted: Wanted, platform: Platform, waiter: Waiter
       ? await waiter.wait('for the scheduler to confirm a token', acceptsAnyToken(wanted, platform))
       : null,
     originProblems: await schedulerOriginProblems(wanted.options, service, sighting, waiter),
+    usedLocations: await findUsedLocations(wanted.options, service, sighting, waiter),
     storedMasters: (await readSetup(wanted.directory)).options.masterUrls,
     oldBackups: beginsAfterUninstall(wanted, sighting) ? await findBackups(wanted, waiter) : [],
   };

@@ -2,6 +2,11 @@ import path from 'node:path';
 import { joinDistinctLines, type Message, sentences } from '../../base/message.ts';
 import type { NamedFiles } from '../../protocol/api/named-files.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import {
+  type Locations,
+  objectionsToKeyOmission,
+  objectionsToOmissions,
+} from '../../protocol/options/forgotten-locations.ts';
 import { forbiddenChanges, oneStartFlagsOf } from '../../protocol/options/option-groups.ts';
 import { type OptionKey, optionSpec } from '../../protocol/options/options.ts';
 import { objectionToQuota } from '../../reconcile/updates/quotas.ts';
@@ -42,6 +47,8 @@ export interface Observation {
   readonly acceptsToken: boolean | null;
   /** Why the directory's `--move-from`, or its absence, does not fit the cluster. */
   readonly originProblems: readonly Message[];
+  /** Where the cluster is backed up so far. */
+  readonly usedLocations: Locations;
   /** The masters that the directory names, which `--master` has not changed yet. */
   readonly storedMasters: readonly string[];
   /** The locations in which an uninstalled cluster's backups were seen, if a new cluster would follow it. */
@@ -72,7 +79,7 @@ export function planScheduler(seen: Observation, consent: Consent): Plan | Setup
   const problems = [
     ...service.problems,
     ...newMistakes(seen),
-    ...(whyForeign === null ? [...harmfulChanges(seen), ...quotaProblems(seen), ...seen.originProblems] : []),
+    ...(whyForeign === null ? problemsForCluster(seen) : []),
   ];
   // The operator can copy a new key to the agents only after this plan has written it.
   const awaitsNewKey = whyForeign !== null && Object.keys(wanted.newFiles).length > 0;
@@ -245,6 +252,15 @@ export function wouldNotWork(name: string, problems: readonly Message[]): SetupE
   });
 }
 
+function problemsForCluster(seen: Observation): readonly Message[] {
+  return [
+    ...objectionsToOmissions(seen.wanted.options, seen.usedLocations),
+    ...harmfulChanges(seen),
+    ...quotaProblems(seen),
+    ...seen.originProblems,
+  ];
+}
+
 function harmfulChanges({ wanted, service, sighting }: Observation): readonly Message[] {
   const before = service.installed?.options;
   // The values of a scheduler that fails may be the mistake that this start takes back.
@@ -259,6 +275,7 @@ function harmfulChanges({ wanted, service, sighting }: Observation): readonly Me
   ).filter(({ keyFile }) => differing.includes(optionSpec(keyFile).name));
   return [
     ...forbiddenChanges(before, wanted.options),
+    ...objectionsToKeyOmission(before, wanted.options, sighting.view),
     ...switchProblems(wanted, sighting.view),
     ...lockedOut.map(({ key, keyFile }) => wrongKeyProblem(keyFile, before[key])),
   ];

@@ -67,7 +67,7 @@ export const ARCHIVE_OPTIONS = {
     name: 'archive',
     group: 'usual',
     kind: archiveLocationKind,
-    whenAbsent: 'a new cluster is refused, and an existing one has no backups',
+    whenAbsent: 'a new cluster is refused, and an archive that was in use counts as unreadable',
     about:
       `Where backups are stored: a directory that all schedulers share, or ${URL_EXAMPLES}. ` +
       'Each cluster needs its own archive. With `none`, there are no backups. See docs/backup.md.',
@@ -190,10 +190,10 @@ export const ARCHIVE_OPTIONS = {
     name: 'archive-copy',
     group: 'copy',
     kind: archiveLocationKind,
-    whenAbsent: 'there is no second backup location',
+    whenAbsent: 'there is no second backup location, and one that was in use counts as unreadable',
     about:
       `A second backup location, a directory or ${URL_EXAMPLES}, to which the archive is copied continuously. ` +
-      'A recovery reads it if the archive is lost.',
+      'A recovery reads it if the archive is lost. Only `none` ends the copying.',
   }),
   ...placeRows('archiveCopy'),
   archiveCopyKeepMs: option({

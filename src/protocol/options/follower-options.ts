@@ -53,7 +53,7 @@ const FOLLOWER_OPTIONS = {
   },
   archiveCopy: {
     ...OPTIONS.archiveCopy,
-    about: `A second backup location, a directory or ${URL_EXAMPLES}, to which the archive is copied continuously.`,
+    about: `A second backup location, a directory or ${URL_EXAMPLES}, to which the archive is copied continuously. Only \`none\` ends the copying.`,
   },
   stateDir: {
     ...OPTIONS.stateDir,

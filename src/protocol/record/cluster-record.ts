@@ -20,7 +20,7 @@ import { tlsRecordSchema } from './tls-record.ts';
 
 export const RECORD_SCHEMA_VERSION = 12 as const;
 
-/** Identifies the cluster's archive. This entry is kept even if `--archive` is later removed. */
+/** Identifies the cluster's archive. This entry is kept even under `--archive=none`. */
 const archiveRecordSchema = z.strictObject({
   /**
    * The archive's UUID. The scheduler rejects an archive with a different ID, and does not create a replacement if this

@@ -25,16 +25,20 @@ const LOCATIONS: Partial<Record<OptionKey, string>> = {
 export function createPackageWording(template: string): PackageWording {
   const settings = readSettings(template);
 
-  const nameOption = (option: OptionKey, variable?: string): string | undefined => {
+  const keyOf = (option: OptionKey, variable?: string): string | undefined => {
     const own = settings.filter((setting) => setting.option === option);
     const setting = own.find((one) => one.variable === variable) ?? own[0];
-    return LOCATIONS[option] ?? setting?.key;
+    return setting?.key;
   };
+  const nameOption = (option: OptionKey, variable?: string): string | undefined =>
+    LOCATIONS[option] ?? keyOf(option, variable);
   const renderPart = (part: Part): string => {
     if (typeof part === 'string' || !('option' in part)) return plainPart(part);
 
     const found = findOption('flag', part.option.slice('--'.length));
-    return plainPart({ ...part, option: (found && nameOption(found.option)) ?? part.option });
+    // A value needs a key, which the words for a location are not.
+    const name = found && (part.value === undefined ? nameOption(found.option) : keyOf(found.option));
+    return plainPart({ ...part, option: name ?? part.option });
   };
 
   return {
@@ -51,7 +55,8 @@ function readSettings(template: string): readonly Setting[] {
   return [...template.matchAll(/^\s*"([A-Z0-9_]+)": "(.*)/gm)].map(([, variable = '', value = '']) => {
     const keys = [...value.matchAll(/\{\{\{(.*?)\}\}\}/g)].map(([, key = '']) => key);
     const option = findOption('environment', variable)?.option;
-    // A key comes after its old name. Only the members' image falls back to the keys of something else.
-    return { variable, option, key: keys.at(option === 'artifactImage' ? 0 : -1) };
+    // A key comes after its old name. Only the members' image and the locations fall back to other keys.
+    const hasFallback = option !== undefined && (option === 'artifactImage' || option in LOCATIONS);
+    return { variable, option, key: keys.at(hasFallback ? 0 : -1) };
   });
 }

@@ -1,6 +1,14 @@
 import { CodedError } from '../../base/errors.ts';
+import type { Message } from '../../base/message.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import {
+  locationsShownIn,
+  NO_LOCATIONS,
+  objectionsToKeyOmission,
+  objectionsToOmissions,
+} from '../../protocol/options/forgotten-locations.ts';
 import { forbiddenChanges } from '../../protocol/options/option-groups.ts';
+import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { adminRouterRoute } from '../http/admin-router.ts';
 import {
   type DcosService,
@@ -17,7 +25,7 @@ import { createPackageWording } from './package-wording.ts';
 
 /* Cosmos checks only the schema of an update. Marathon then ends every old scheduler first, and rolls nothing back. */
 
-/** `dcos etcd update start` has not sent the options, because the scheduler would exit. */
+/** `dcos etcd update start` has not sent the options, because the scheduler would exit, or stop its backups. */
 class UpdateCheckError extends CodedError<'would-not-start'> {}
 
 export interface UpdateRisks {
@@ -63,6 +71,13 @@ function checkOptions(
   const after = read(replace ? options : merge(resolvedOptions ?? {}, options));
   if (after === null) return ['the options were not checked, because they do not render the package’s app'];
   if ('problems' in after) throw wouldNotStart(after.problems);
+
+  const before = resolvedOptions ? read(resolvedOptions) : null;
+  const stored = before === null || 'problems' in before ? null : before.options;
+  const { render } = createPackageWording(template);
+  const omissions = omissionsIn(after.options, stored, running);
+  if (omissions.length > 0) throw refusal('this update would stop backups', omissions.map(render).join('\n'));
+
   const skipped = (why: string): readonly string[] => [
     ...after.warnings,
     `a change of the role, storage or ZooKeeper path was not checked, because ${why}`,
@@ -70,21 +85,32 @@ function checkOptions(
   // The stored options may be the mistake that this update takes back.
   if (running === 'fails') return skipped('Marathon shows that the scheduler fails');
   if (running !== 'silent' && running.members.every(({ seat }) => seat === null)) return after.warnings;
-  const before = resolvedOptions ? read(resolvedOptions) : null;
-  if (before === null || 'problems' in before) return skipped('the stored options cannot be read');
-  const changes = forbiddenChanges(before.options, after.options);
-  if (changes.length > 0) throw wouldNotStart(changes.map(createPackageWording(template).render).join('\n'));
+  if (stored === null) return skipped('the stored options cannot be read');
+  const changes = forbiddenChanges(stored, after.options);
+  if (changes.length > 0) throw wouldNotStart(changes.map(render).join('\n'));
   return after.warnings;
 }
 
+function omissionsIn(
+  after: SchedulerOptions,
+  stored: SchedulerOptions | null,
+  running: Running,
+): readonly Message[] {
+  if (running === 'fails') return [];
+  if (running === 'silent') return objectionsToOmissions(after, stored ?? NO_LOCATIONS);
+
+  const ofKey = stored === null ? [] : objectionsToKeyOmission(stored, after, running);
+  return [...objectionsToOmissions(after, locationsShownIn(running)), ...ofKey];
+}
+
 function wouldNotStart(problems: string): UpdateCheckError {
-  return new UpdateCheckError(
-    'would-not-start',
-    `the scheduler would not start with these options:\n${problems}`,
-    {
-      hint: 'Nothing was changed. If the check is wrong, for example about another release, add --no-check.',
-    },
-  );
+  return refusal('the scheduler would not start with these options', problems);
+}
+
+function refusal(result: string, problems: string): UpdateCheckError {
+  return new UpdateCheckError('would-not-start', `${result}:\n${problems}`, {
+    hint: 'Nothing was changed. If the check is wrong, for example about another release, add --no-check.',
+  });
 }
 
 /** What the restart of a scheduler loses whose spool is in its sandbox, as the package's always is. */

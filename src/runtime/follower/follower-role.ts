@@ -1,17 +1,20 @@
 import { hostname } from 'node:os';
+import { isDeepStrictEqual } from 'node:util';
+import { withForgottenCopy } from '../../archiving/forgotten-place.ts';
 import type { Finding } from '../../assessment/problems.ts';
 import { isKeyError } from '../../backup/errors.ts';
 import { BUILD_ID, VERSION } from '../../base/build.ts';
-import { CodedError } from '../../base/errors.ts';
+import { CodedError, describeError } from '../../base/errors.ts';
 import { option, readHint, readMessage, sentences } from '../../base/message.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { createHistoryClient } from '../../etcd/history-client.ts';
 import { ETCD_QUOTA_DEFAULT_BYTES } from '../../etcd/quota.ts';
 import type { WrapSocket } from '../../etcd/wrapped-socket.ts';
 import { Follower } from '../../follower/follower.ts';
-import type { FollowerOptions } from '../../follower/follower-ports.ts';
+import type { FollowerOptions, FollowerState } from '../../follower/follower-ports.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
 import type { ResolvedFollowOptions } from '../../protocol/options/follower-rules.ts';
+import { findForgotten, type Locations, locationsInUse } from '../../protocol/options/forgotten-locations.ts';
 import { type BackupDisk, diskWarningsOf, watchBackupDisks } from '../archive/backup-disks.ts';
 import { createKeyFiles } from '../archive/new-archive-key.ts';
 import { createArchiveAccess } from '../archive/scheduler-archive.ts';
@@ -26,7 +29,7 @@ import { admitDoubts } from '../option-doubts.ts';
 import { StartError } from '../start-error.ts';
 import { openFileStateStore } from '../state/file-state-store.ts';
 import { startFollowerServer } from './follower-server.ts';
-import { loadFollowerState } from './follower-state.ts';
+import { loadFollowerState, usedLocationsIn } from './follower-state.ts';
 import type { FollowerTerminal } from './follower-terminal.ts';
 import { openKeyFiles } from './key-files.ts';
 import { admitArchive } from './new-archive.ts';
@@ -93,9 +96,12 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
 
   try {
     const ids = createSystemIds();
+    const stored = await loadFollowerState(store, options.stateDir, ids);
+    const used = usedLocationsIn(stored.state, options);
     const follower = new Follower({
-      ...(await loadFollowerState(store, options.stateDir, ids)),
-      access,
+      ...stored,
+      state: await noteLocations(stored, locationsInUse(options, used), log),
+      access: withForgottenCopy(access, findForgotten(options, used)),
       endpoints: etcd.urls,
       connect: (url) => createHistoryClient(etcd.currentEndpoint(url), clock),
       readOtherClocks: createOtherClocks(etcd, access, clock),
@@ -112,6 +118,22 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
     stop.abort();
     await Promise.all([watching, store.close()]);
   }
+}
+
+/** A follower without an archive saves nothing yet, because a stored state is taken for the sign of one. */
+async function noteLocations(
+  { state, saveState }: Pick<FollowerOptions, 'state' | 'saveState'>,
+  locations: Locations,
+  log: Logger,
+): Promise<FollowerState> {
+  const noted = { ...state, locations };
+  if (state.archive === null || isDeepStrictEqual(state, noted)) return noted;
+
+  // A full disk must not stop the backups.
+  await saveState(noted).catch((error: unknown) =>
+    log.error('cannot save the follower’s state', { problem: describeError(error) }),
+  );
+  return noted;
 }
 
 /** A first start on an empty mount point makes an archive on this host's own disk, and nothing else would show that. */

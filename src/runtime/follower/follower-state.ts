@@ -7,6 +7,7 @@ import { option, sentences } from '../../base/message.ts';
 import { type Ids, type StateStore, StateStoreError } from '../../base/ports.ts';
 import { createWorkQueue } from '../../base/work-queue.ts';
 import type { FollowerOptions, FollowerState } from '../../follower/follower-ports.ts';
+import { type Locations, locationsSchema, NO_LOCATIONS } from '../../protocol/options/forgotten-locations.ts';
 import { readRecordIn } from '../state/file-state-store.ts';
 
 const recordSchema = z.object({
@@ -25,6 +26,7 @@ const recordSchema = z.object({
       .nullish(),
     foreignArchiveId: z.string().optional(),
     copyUncheckedSince: z.enum(['creation', 'claim']).optional(),
+    locations: locationsSchema.optional(),
     catalogues: knownVersionsSchema.optional(),
   }),
 });
@@ -33,6 +35,11 @@ const recordSchema = z.object({
 export async function readFollowerState(directory: string): Promise<FollowerState | null> {
   const stored = await readRecordIn(directory);
   return stored === null ? null : parseRecord(stored.bytes);
+}
+
+/** A default state directory may be another archive's. */
+export function usedLocationsIn(state: FollowerState | null, { archive }: Locations): Locations {
+  return state?.locations?.archive === archive ? state.locations : NO_LOCATIONS;
 }
 
 function parseRecord(bytes: Uint8Array): FollowerState | null {

@@ -13,6 +13,7 @@ import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluste
 import { parseRecord } from '../../protocol/record/stored-record.ts';
 import type { EndpointsNode } from '../../zookeeper/endpoints-node.ts';
 import type { SchedulerState } from '../state/scheduler-state.ts';
+import type { TermLocations } from './term-locations.ts';
 
 /** Runs a new scheduler instance each time this process becomes the active scheduler. */
 export interface ActiveScheduler
@@ -30,6 +31,8 @@ export interface ActiveSchedulerOptions {
   >;
   /** The ZooKeeper node that lists the cluster's endpoints. If `null`, only the API lists them. */
   readonly endpointsNode: EndpointsNode | null;
+  /** Without it, every term has `ports.archive`. */
+  readonly findLocations?: () => Promise<TermLocations>;
   /** Called with each cluster record of this process's own terms. */
   readonly onOwnRecord?: ((record: ClusterRecord) => Promise<void>) | undefined;
   /** Called with each newer cluster record, also while this process is a standby. */
@@ -94,8 +97,10 @@ export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveSc
     act: async (time) => {
       const orderKey = await state.orderKey();
       const config = await configForTerm();
+      const locations = await options.findLocations?.();
+      const archive = locations?.archive ?? options.ports.archive;
       const term = portsWithin(
-        options.wrapPorts({ ...options.ports, store, uninstallNote, orderKey, findOldNodes }),
+        options.wrapPorts({ ...options.ports, archive, store, uninstallNote, orderKey, findOldNodes }),
         time,
       );
       const publisher =
@@ -111,6 +116,7 @@ export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveSc
           publisher?.update(publishedEndpointsOf(snapshot));
           if (snapshot.record === null) return;
           options.onRecord?.(snapshot.record);
+          locations?.remember(snapshot.record);
           void options.onOwnRecord?.(snapshot.record);
         },
         onActivity: ({ slot, text, reason, level }) => {

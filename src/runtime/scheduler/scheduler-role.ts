@@ -59,6 +59,7 @@ import { admitAuthority } from './scheduler-authority.ts';
 import { schedulerConfigOf } from './scheduler-config.ts';
 import { createMonitoring } from './scheduler-monitoring.ts';
 import { createSchedulerTls, type SchedulerTls } from './scheduler-tls.ts';
+import { findTermLocations } from './term-locations.ts';
 
 export interface SchedulerInputs {
   /** The arguments after `etcd-mesos scheduler`. */
@@ -285,6 +286,7 @@ async function serve(
         orderKey: async () =>
           tls.useOrderKey(assertOwnKey(await state.orderKey(), ownKey, options.orderKeyFile)),
       },
+      findLocations: () => findTermLocations({ ...parts, store: state.store, connector: tls.connector }),
       onOwnRecord: ownKey === null ? undefined : createOwnerNote(state.store, fingerprintOf(ownKey), log),
       onRecord: (record) => {
         tls.follow(record);

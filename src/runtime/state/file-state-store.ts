@@ -93,7 +93,7 @@ export async function openFileStateStore(directory: string): Promise<FileStateSt
         return String(next);
       }),
     append: (kind, entry) => inOrder(() => appendEntry(directory, kind, entry), logQueue),
-    read: (kind) => inOrder(async () => (await readLines(directory, kind)).slice(-LOG_ENTRIES_MAX), logQueue),
+    read: (kind) => inOrder(() => readLogIn(directory, kind), logQueue),
     clear: () =>
       inOrder(async () => {
         // Remove the cluster record last, so that a crash cannot leave logs behind without their record.
@@ -131,6 +131,11 @@ export const uninstallNoteIn = (directory: string): string => join(directory, 'u
 /** Reads the cluster record without the lock. This is safe because the file is only ever replaced atomically. */
 export async function readRecordIn(directory: string): Promise<StateFile | null> {
   return await readRecord(join(directory, 'record'));
+}
+
+/** Reads a log without the lock. A line that is just being written is skipped. */
+export async function readLogIn(directory: string, kind: LogKind): Promise<readonly string[]> {
+  return (await readLines(directory, kind)).slice(-LOG_ENTRIES_MAX);
 }
 
 async function readRecord(path: string): Promise<StateFile | null> {

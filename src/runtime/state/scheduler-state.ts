@@ -18,7 +18,7 @@ import { nearestExisting } from '../machine/make-directory.ts';
 import type { AuthorityKeys } from '../tls/authorities.ts';
 import { authorityKeysIn, keyFilesIn, keyNodesIn } from './authority-keys.ts';
 import { awaitSession, createEnsembles, type Ensembles, mastersOf, validZooKeeperUrl } from './ensembles.ts';
-import { openFileStateStore, readRecordIn } from './file-state-store.ts';
+import { openFileStateStore, readLogIn, readRecordIn } from './file-state-store.ts';
 import { findOldNodes } from './old-nodes.ts';
 import { findOrderKeyFile, noteOrderKeyFile, openOrderKey } from './order-key-file.ts';
 import { createOrderKeyNode } from './order-key-node.ts';
@@ -106,7 +106,7 @@ export async function openSchedulerState(options: PlacedOptions, log: Logger): P
 }
 
 /** Read-only access to the state, which does not disturb a running scheduler. */
-export interface StateReader {
+export interface StateReader extends Pick<StateStore, 'read'> {
   /** `null` if no cluster record is stored. */
   recordBytes(): Promise<Uint8Array | null>;
   /** Rejects if there is no readable order key. Never creates one. */
@@ -141,6 +141,10 @@ export async function openStateToRead(options: SchedulerOptions, log: Logger): P
       const store = createZooKeeperStateStore(inZooKeeper(zkState));
       return (await store.load())?.bytes ?? null;
     },
+    read: (kind) =>
+      zkState === null
+        ? readLogIn(stateDir, kind)
+        : createZooKeeperStateStore(inZooKeeper(zkState)).read(kind),
     proveWritable: async () => {
       if (zkState === null) return await rmdir(await mkdtemp(`${await nearestExisting(stateDir)}/.probe-`));
       const { zooKeeper, nodes } = inZooKeeper(zkState);

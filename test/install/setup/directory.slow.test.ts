@@ -69,6 +69,11 @@ describe('a new directory', () => {
     expect((await init(argv)).options).toMatchObject({ archiveKeyFile: null, declined: ['archiveKeyFile'] });
   });
 
+  test('gives none to the DC/OS package in the key that mounts nothing', async () => {
+    await init([...NEEDED, '--archive-copy=none'], { runWith: 'dcos' });
+    expect(JSON.parse(textOf('dcos.json')).archive).toMatchObject({ copy_s3_url: 'none' });
+  });
+
   test('is private, and its proxy’s folder has no secret but the proxy’s token', async () => {
     await init();
     for (const file of ['.', ...readdirSync(directory, { recursive: true, encoding: 'utf8' })])

@@ -16,6 +16,7 @@ import {
 import type { Answer, SchedulerService, Sighting } from '../../../src/install/start/platform.ts';
 import type { NamedFiles } from '../../../src/protocol/api/named-files.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
+import { type Locations, NO_LOCATIONS } from '../../../src/protocol/options/forgotten-locations.ts';
 import { resolveOptions } from '../../../src/protocol/options/option-sources.ts';
 import { sampleArchive, sampleView } from '../../framework/sample-view.ts';
 
@@ -78,9 +79,12 @@ const WITH_20_MIB = answer(
   { members: sampleView().members.map((member) => ({ ...member, dbSizeBytes: 20 * 1024 ** 2 })) },
 );
 const OTHER_KEY = answer({ 'archive-key-file': { name: 'archive.key', atStart: 'old', now: 'old' } });
+const USES_BOTH = { usedLocations: { archive: '/mnt/archive', archiveCopy: '/mnt/far' } };
+const ENCRYPTED = installed('ours', { 'archive-key-file': '/etcd/archive.key' });
 
 interface Case extends Partial<SchedulerService>, Partial<Consent> {
   readonly originProblems?: readonly string[];
+  readonly usedLocations?: Locations;
   readonly newFiles?: Readonly<Record<string, string>>;
   readonly values?: object;
   readonly sighting?: Sighting;
@@ -110,6 +114,7 @@ function observationFor({ values, sighting = answer(), acceptsToken, ...rest }: 
     sighting,
     acceptsToken: acceptsToken ?? null,
     originProblems: rest.originProblems ?? [],
+    usedLocations: rest.usedLocations ?? NO_LOCATIONS,
     storedMasters: ['http://old:5050'],
   };
 }
@@ -198,6 +203,9 @@ describe('a scheduler', () => {
     ['--storage cannot be changed', { values: { storage: 'sandbox' }, replacesOther: true }],
     ['#move-the-state-to-zookeeper', { values: { 'zk-framework-persist': 'zk://zk:2181/a' } }],
     ['another key than the backups', { sighting: OTHER_KEY }],
+    ['--archive=none', { ...USES_BOTH, values: { archive: '' }, sighting: FAILED }],
+    ['--archive-copy=none', USES_BOTH],
+    ['the backups are encrypted', ENCRYPTED],
     ['cannot read a file', { ...installed('theirs'), replacesOther: true, problems: ['cannot read a file'] }],
     ['roles on agent1', { ...ON_AGENTS, sighting: answer(roles('old', 'old')) }],
     [
@@ -242,6 +250,13 @@ describe('a scheduler', () => {
     [
       'there is no cluster yet',
       { values: { role: 'other' }, hasState: false, sighting: { state: 'stopped' } },
+    ],
+    ['the backups are declined', { ...USES_BOTH, values: { archive: 'none' } }],
+    ['the second location is declined', { ...USES_BOTH, values: { 'archive-copy': 'none' } }],
+    ['the second location becomes the first', { ...USES_BOTH, values: { archive: '/mnt/far' } }],
+    [
+      'a key that opens nothing is taken back',
+      { ...ENCRYPTED, sighting: answer({}, { archive: sampleArchive({ state: 'refused' }) }) },
     ],
     ['a new location gets a new key', { values: { archive: '/mnt/new' }, sighting: OTHER_KEY }],
     [
