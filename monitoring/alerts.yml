@@ -311,7 +311,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'A proxy cannot reach the members: {{ or $labels.instance $labels.framework }}.'
+          summary: 'A proxy cannot serve: {{ or $labels.instance $labels.framework }}.'
           description: Its clients are not served. Run etcd-mesos status --warnings.
           runbook_url: docs/troubleshoot.md#etcdmesosproxycutoff
 

@@ -15,7 +15,7 @@ events_name=${KUBE_EVENTS_FRAMEWORK_NAME:-}
 secrets=${KUBE_SECRETS_DIR:-secrets}
 api_port=${PORT_API:-6443}
 etcd_url=http://127.0.0.1:${PORT_ETCD:-2379}
-status_port=${PORT_PROXY:-2381}
+status_port=${PORT_PROXY:-23481}
 events_url=http://127.0.0.1:${PORT_EVENTS:-2479}
 events_status_port=${PORT_EVENTSPROXY:-2481}
 tunnel_ports=(--agent-port="${PORT_TUNNEL:-8132}" --admin-port="${PORT_TUNNELADMIN:-8133}"

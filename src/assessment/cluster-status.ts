@@ -84,6 +84,7 @@ export function summaryLines(view: PublishedView): readonly StatusLine[] {
       `; Mesos kills the members if no scheduler is connected for ${timeout}`,
     ),
     ...tlsLines(view.tls),
+    ...lockoutLines(view),
     ...moveLines(view),
     ...lastRecoveryLines(view),
   ];
@@ -94,6 +95,12 @@ function describeScheduler(view: PublishedView): string {
   const secureUrl = urlForTokens(view);
   const text = elected ? `${secureUrl} (active; standbys may exist)` : secureUrl;
   return secureUrl === url ? text : `${text}; without a token: ${url}`;
+}
+
+/** The short status has only the codes of other warnings, but here every request of a client fails. */
+function lockoutLines({ warnings }: PublishedView): readonly StatusLine[] {
+  const lockouts = warnings.filter(({ code }) => code === 'proxy-locked-out');
+  return lockouts.map(({ message }) => statusLine('clients', highlight(message, 'bad')));
 }
 
 function moveLines({ move }: PublishedView): readonly StatusLine[] {

@@ -111,6 +111,28 @@ const rightsMethod: UnaryMethod<string, readonly Right[]> = {
     }),
 };
 
+const localCountMethod: UnaryMethod<string, 'answered'> = {
+  path: '/etcdserverpb.KV/Range',
+  encode: (key) =>
+    encodeFields([
+      [1, Buffer.from(key, 'latin1')],
+      [7, true],
+      [9, true],
+    ]),
+  decode: () => 'answered',
+};
+
+/** Whether the caller may read this key, which is in Latin-1. Unlike {@link readRights}, it adds nothing to the Raft log. */
+export async function mayRead(call: Call, key: string, signal: AbortSignal): Promise<boolean> {
+  try {
+    await call(localCountMethod, key, signal);
+    return true;
+  } catch (error) {
+    if (error instanceof EtcdError && error.code === 'denied') return false;
+    throw error;
+  }
+}
+
 /** etcd tells that to the user and to root, also under an alarm. A user that does not exist has no rights. */
 export async function readRights(call: Call, user: string, signal: AbortSignal): Promise<readonly Right[]> {
   const roles = await call(rolesMethod, user, signal).catch((error: unknown): readonly string[] => {

@@ -12,7 +12,7 @@ import { describeError, hasCode } from '../base/errors.ts';
 import { hasPort, portOf, withoutBrackets } from '../base/http-address.ts';
 import type { Clock, HttpTransport } from '../base/ports.ts';
 import type { Right } from '../base/rights.ts';
-import { authenticate, readAuthState, readRights } from './auth-calls.ts';
+import { authenticate, mayRead, readAuthState, readRights } from './auth-calls.ts';
 import { askClusterVersion, fetchClusterVersion } from './cluster-version.ts';
 import { etcdErrorOf, provesQuorum } from './error-texts.ts';
 import type { RootPassword } from './login.ts';
@@ -88,6 +88,7 @@ export function createEtcdClient(
   Required<Pick<EtcdClient, 'authState'>> & {
     readonly raiseAlarm: EtcdClient['disarm'];
     rightsOf(user: string, signal: AbortSignal): Promise<readonly Right[]>;
+    mayRead(key: string, signal: AbortSignal): Promise<boolean>;
   } {
   const { call, close } = openChannel(endpoint, clock);
   /** This channel has no response size limit, because --max-request-bytes may allow a single very large value. */
@@ -102,6 +103,7 @@ export function createEtcdClient(
       transport === null ? null : await fetchClusterVersion(transport, endpoint.url, signal),
     authState: async (signal) => await requestAuthState({ call, transport, url: endpoint.url }, signal),
     rightsOf: (user, signal) => readRights(call, user, signal),
+    mayRead: (key, signal) => mayRead(call, key, signal),
     confirmQuorum: async (signal) => {
       try {
         await call(confirmMethod, null, signal);

@@ -2,11 +2,11 @@ import { Hono } from 'hono';
 import { collectDefaultMetrics } from 'prom-client';
 import { printable, printableJson } from '../base/printable-text.ts';
 import { createRegistry, labelled, type MetricSeries, one } from '../protocol/api/metric-series.ts';
-import type { ProxyMember, ProxyStatus } from '../protocol/api/proxy-status.ts';
+import { hasUsableMember, type ProxyMember, type ProxyStatus } from '../protocol/api/proxy-status.ts';
 
 /** The proxy's metrics. `docs/reference/metrics.md` is generated from this list. */
 export const PROXY_SERIES: readonly MetricSeries<ProxyStatus>[] = [
-  one('gauge', 'proxy_ready', '1 if at least one member is usable.', ({ ready }) => Number(ready)),
+  one('gauge', 'proxy_ready', '1 if a new client would be served.', ({ ready }) => Number(ready)),
   one(
     'gauge',
     'proxy_epoch',
@@ -90,10 +90,11 @@ export function createProxyApi(status: () => ProxyStatus): Hono {
   return new Hono()
     .get('/livez', (context) => context.text('ok\n'))
     .get('/readyz', (context) => {
-      const { ready, warnings } = status();
+      const { ready, members, warnings } = status();
       if (ready) return context.text('ok\n');
 
-      const lines = ['no member is usable; see etcd-mesos proxy status', ...warnings.map(printable)];
+      const result = hasUsableMember({ members }) ? 'clients are not served' : 'no member is usable';
+      const lines = [`${result}; see etcd-mesos proxy status`, ...warnings.map(printable)];
       return context.text(`${lines.join('\n')}\n`, 503);
     })
     .get('/metrics', async (context) =>

@@ -10,8 +10,15 @@ import {
   MOVE_DETAILS_HEADER,
   MOVE_REPORT_HEADER,
   PROXY_REPORT_HEADER,
+  PROXY_USER_HEADER,
+  reportableUser,
 } from '../protocol/api/proxy-report.ts';
-import { type ProxyMember, type ProxyStatus, SOURCE_NAMES } from '../protocol/api/proxy-status.ts';
+import {
+  hasUsableMember,
+  type ProxyMember,
+  type ProxyStatus,
+  SOURCE_NAMES,
+} from '../protocol/api/proxy-status.ts';
 import type { CertificateKeeper, Wanted } from './certificate/certificate-keeper.ts';
 import { type ProofPorts, proofByMembers } from './certificate/member-proof.ts';
 import { pollDns, pollMaster } from './discovery/fallback-sources.ts';
@@ -36,6 +43,7 @@ import {
   stateOf,
 } from './members/routing.ts';
 import { createTrialReader } from './members/trial-reader.ts';
+import { UserCheck } from './members/user-check.ts';
 
 /**
  * Gives etcd clients one address that follows the cluster.
@@ -73,6 +81,10 @@ export interface ProxyOptions
   readonly savedView?: string;
   /** If it is set, the proxy serves only one epoch. */
   readonly epochFile?: EpochFile | undefined;
+  /** Set if every client must bring its own certificate, so that the proxy's user does not matter. */
+  readonly lendsNoCertificate?: boolean | undefined;
+  /** Why clients cannot connect at some of the proxy's addresses. */
+  readonly listenProblems?: () => readonly string[];
 }
 
 /** How long a starting proxy waits for its sources before it relies on the saved view. */
@@ -81,7 +93,7 @@ const TICK_MS = 250;
 const PORTS_CLOSED = 'the connections to the client port of every usable member have failed';
 
 export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy {
-  const { log, transport, keeper, id } = options;
+  const { log, transport, keeper, id, listenProblems = () => [] } = options;
   const clock = runningClock(options.clock);
   const ended = new AbortController();
   const board = new SourceBoard(log);
@@ -129,6 +141,13 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
     ended.signal,
   );
   const trial = createTrialReader({ ...options, clock, view: () => table.known.view });
+  const userCheck = new UserCheck({
+    ...options,
+    ...(options.lendsNoCertificate === true && { keeper: null, old: undefined }),
+    clock,
+    routing: () => table.routing(),
+  });
+  const parts = { id, table, keeper, gateway, trial, userCheck, listenProblems };
 
   const awaitSources = async (): Promise<void> => {
     const tried = board.tried(...SOURCE_NAMES);
@@ -140,7 +159,7 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
   return {
     accept: (client, lendsCertificate) => gateway.accept(client, lendsCertificate),
     run: async (signal) => {
-      const report = () => reportHeaders({ id, table, keeper, gateway, trial });
+      const report = () => reportHeaders(parts);
       const discovery = { ...sources, clock, transport, table, board, report };
       const unpinned = new AbortController();
       const pinning = pin?.run(ended.signal);
@@ -152,22 +171,16 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
         awaitSources(),
         options.old && guard?.run(options.old, clock, ended.signal),
         trial.run(ended.signal),
+        userCheck.run(ended.signal),
         keeper?.run(wanted, proofByMembers(options, table), ended.signal),
         forward(gateway, clock, AbortSignal.any([signal, unpinned.signal])).finally(() => ended.abort()),
       ]);
       await pinning;
     },
-    status: () => {
-      const { warnings, ...described } = describeTable(table, (pin ?? table).routing(), options.savedView);
-      const certificate = keeper?.status();
-      return {
-        ...described,
-        ...(certificate && { tls: certificate.tls }),
-        sources: board.list(),
-        connections: gateway.counts(),
-        warnings: [...warnings, ...(certificate?.warnings ?? tokenWarnings(table))],
-      };
-    },
+    status: () => ({
+      ...describeProxy(parts, (pin ?? table).routing(), options.savedView),
+      sources: board.list(),
+    }),
   };
 }
 
@@ -201,20 +214,45 @@ async function forward(gateway: Gateway, clock: Clock, signal: AbortSignal): Pro
   }
 }
 
-interface Reporter extends Pick<ProxyOptions, 'id' | 'keeper'> {
+interface Parts extends Pick<ProxyOptions, 'id' | 'keeper'> {
   readonly table: MemberTable;
   readonly gateway: Gateway;
   readonly trial: ReturnType<typeof createTrialReader>;
+  readonly userCheck: UserCheck;
+  readonly listenProblems: () => readonly string[];
 }
 
-function reportHeaders({ id, table, keeper, gateway, trial }: Reporter): Record<string, string> {
+function reportHeaders(parts: Parts): Record<string, string> {
+  const { id, table, gateway, trial, userCheck } = parts;
+  const user = reportableUser(userCheck.lockedOut());
   const moving = moveReportOf(table.routing(), gateway.hasOpaqueClient());
   return {
-    [PROXY_REPORT_HEADER]: encodeProxyReport(id, cutOffCauseOf(table, keeper)),
+    [PROXY_REPORT_HEADER]: encodeProxyReport(id, cutOffCauseOf(parts)),
+    ...(user !== null && { [PROXY_USER_HEADER]: user }),
     ...(moving && {
       [MOVE_REPORT_HEADER]: encodeMoveReport(moving),
       [MOVE_DETAILS_HEADER]: encodeMoveDetails({ ...gateway.longRequests(), read: trial.latest() }),
     }),
+  };
+}
+
+function describeProxy(
+  { table, keeper, gateway, userCheck, listenProblems }: Parts,
+  routing: Routing,
+  savedView: string | undefined,
+): Omit<ProxyStatus, 'listen' | 'sources'> {
+  const { ready, warnings, ...described } = describeTable(table, routing, savedView);
+  const certificate = keeper?.status();
+  const lockedOut = userCheck.lockedOut();
+  const obstacles = [...listenProblems(), userCheck.problem()].filter((one) => one !== null);
+
+  return {
+    ready: ready && obstacles.length === 0,
+    ...(lockedOut !== null && { lockedOut }),
+    ...described,
+    ...(certificate && { tls: certificate.tls }),
+    connections: gateway.counts(),
+    warnings: [...obstacles, ...warnings, ...(certificate?.warnings ?? tokenWarnings(table))],
   };
 }
 
@@ -227,8 +265,9 @@ function describeTable(
   const { view } = table.known;
   const { otherCluster } = table;
   const members = routing.members.map((member) => describeMember(member, routing));
+  const isConnected = routing.members.some(({ connections, handshakes }) => connections > handshakes);
   return {
-    ready: members.some(({ usable }) => usable),
+    ready: hasUsableMember({ members }) && (isConnected || !areClientPortsClosed(routing)),
     following: followed && {
       cluster: followed.cluster,
       epoch: followed.epoch,
@@ -268,7 +307,10 @@ function describeMember(member: KnownMember, routing: Routing): ProxyMember {
 }
 
 /** Why the proxy's clients are not served, or `null` if nothing shows that. */
-function cutOffCauseOf(table: MemberTable, keeper: CertificateKeeper | null): CutOffCause | null {
+function cutOffCauseOf({ table, keeper, userCheck, listenProblems }: Parts): CutOffCause | null {
+  if (userCheck.lockedOut() !== null) return 'locked-out';
+  if (listenProblems().length > 0) return 'no-socket';
+
   const routing = table.routing();
   if (routing.members.some((member) => isUsable(stateOf(member, routing))))
     return areClientPortsClosed(routing) ? 'client-ports' : null;

@@ -6,9 +6,9 @@ import {
   type ProxyFlags,
   proxyOptions,
   roleOptionsOf,
-  statusUrlOf,
   withTwoDashes,
 } from '../../src/cli/proxy/proxy-flags.ts';
+import { statusUrlsOf } from '../../src/runtime/proxy/read-proxy-status.ts';
 
 function flagsOf(line: string): ProxyFlags {
   const command = new Command().exitOverride().configureOutput({ writeErr: () => undefined });
@@ -74,10 +74,10 @@ test.for([
 
 test('proxy status finds a proxy by the same options', () => {
   const lines = ['', '--listen-client-urls=0.0.0.0:2479', '--listen-metrics-urls=10.0.0.1:9000'];
-  expect(lines.map((line) => statusUrlOf(flagsOf(line)))).toEqual([
-    'http://127.0.0.1:2381',
-    'http://127.0.0.1:2481',
-    'http://10.0.0.1:9000',
+  expect(lines.map((line) => statusUrlsOf(optionsOf(line)))).toEqual([
+    ['http://127.0.0.1:23481', 'http://127.0.0.1:2381'],
+    ['http://127.0.0.1:2481'],
+    ['http://10.0.0.1:9000'],
   ]);
 });
 
@@ -88,8 +88,8 @@ test('a Unix socket has an absolute or a relative path, and no effect on the sta
     { path: 'etcd.sock' },
     { path: 'other.sock' },
   ]);
-  expect([line, `${line},127.0.0.1:2479`].map((one) => statusUrlOf(flagsOf(one)))).toEqual([
-    'http://127.0.0.1:2381',
+  expect([line, `${line},127.0.0.1:2479`].map((one) => statusUrlsOf(optionsOf(one))[0])).toEqual([
+    'http://127.0.0.1:23481',
     'http://127.0.0.1:2481',
   ]);
 });

@@ -7,9 +7,11 @@ import { roleOptionsOf } from '../../src/cli/proxy/proxy-flags.ts';
 import {
   type AddressOptions,
   exposureOf,
+  rememberNotes,
   settleClientAddresses,
 } from '../../src/runtime/proxy/client-addresses.ts';
 import { savedViewPathOf } from '../../src/runtime/proxy/proxy-files.ts';
+import { settleStatusPort } from '../../src/runtime/proxy/status-port.ts';
 import { fileWith } from '../runtime/surroundings.ts';
 import { freePorts } from '../wait.ts';
 import { startProxy, temporaryDirectory } from './proxy-process.ts';
@@ -82,6 +84,46 @@ test('a typed address holds, and its removal opens no port', async (context) => 
   expect(await run({ ...TOKEN, listen })).toEqual(listen);
   expect(await run(TOKEN)).toEqual(socket);
   expect(await run({ ...TOKEN, listen: LOOPBACK })).toEqual(LOOPBACK);
+});
+
+test.for([
+  [null, 23481],
+  [LOOPBACK, 23481],
+  [[{ host: '127.0.0.1', port: 2380 }], 23481],
+  [[{ host: '127.0.0.1', port: 2479 }], 2481],
+] as const)('a new proxy at %o gets the status port %i, and keeps it', async ([listen, port], context) => {
+  const { options, run } = proxyIn(context);
+
+  expect(await settleStatusPort({ ...options, listen }, false)).toBe(port);
+  await run({ listen });
+  expect(await settleStatusPort({ ...options, listen }, false)).toBe(port);
+});
+
+test('a proxy of release 0.10 keeps its status port, also with other masters, until a move is pending', async (context) => {
+  const { options, run, view } = proxyIn(context);
+  await run(TOKEN);
+  rmSync(view);
+
+  expect(await settleStatusPort(options, false)).toBe(2381);
+  expect(await settleStatusPort({ ...options, masterUrls: ['http://10.0.0.2:5050'] }, false)).toBe(2381);
+  expect(await settleStatusPort({ ...options, frameworkName: 'etc' }, false)).toBe(23481);
+
+  expect(await settleStatusPort(options, true)).toBe(23481);
+  expect(await settleStatusPort(options, false)).toBe(23481);
+});
+
+test('a proxy whose data directory was deleted under it keeps its addresses', async (context) => {
+  const { options, dataDir, run, saveView, socket } = proxyIn(context);
+  await settleStatusPort(options, false);
+  await run(TOKEN);
+  const writeNotes = await rememberNotes(options);
+
+  rmSync(dataDir, { recursive: true });
+  await writeNotes();
+  saveView();
+
+  expect(await settleStatusPort(options, false)).toBe(23481);
+  expect(await run(TOKEN)).toEqual(socket);
 });
 
 test('a data directory that cannot hold the socket stops only a proxy that needs one', async (context) => {

@@ -66,7 +66,13 @@ test.for([
     });
     const ports = {
       ...UNUSED,
-      openEtcd: async () => ({ status, confirmQuorum, rightsOf: async () => [], close: () => undefined }),
+      openEtcd: async () => ({
+        status,
+        confirmQuorum,
+        rightsOf: async () => [],
+        mayRead: async () => true,
+        close: () => undefined,
+      }),
     };
     const report = await clock.during(
       askMember(ports, bareAddress('http://a:2379', null), null, new AbortController().signal),
@@ -82,7 +88,13 @@ test.for([
 ] as const)('an etcd whose data %s', async ([, revision, raftIndex, beganWithData]) => {
   const ids = { clusterId: '1', memberId: '1', leaderId: null, raftTerm: '2', isLearner: false, errors: [] };
   const status = async () => ({ ...ids, revision: String(revision), raftIndex: String(raftIndex) });
-  const etcd = { status, confirmQuorum: async () => [], rightsOf: async () => [], close: () => undefined };
+  const etcd = {
+    status,
+    confirmQuorum: async () => [],
+    rightsOf: async () => [],
+    mayRead: async () => true,
+    close: () => undefined,
+  };
 
   const report = await askEtcd(etcd, 'http://a:2379', clock, new AbortController().signal);
 

@@ -66,7 +66,11 @@ export function startMoveProxy({ world, old, name, write }: MoveProxyOptions): M
       ...ports,
       log,
       view: () => table.known.view,
-      openEtcd: async (url) => ({ ...world.etcd.connect('10.0.3.1', url), rightsOf: unused }),
+      openEtcd: async (url) => ({
+        ...world.etcd.connect('10.0.3.1', url),
+        rightsOf: unused,
+        mayRead: unused,
+      }),
     });
     void trial.run(signal);
     const repeat = async (everyMs: number, work: () => unknown): Promise<void> => {

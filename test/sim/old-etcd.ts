@@ -103,6 +103,7 @@ export function createOldEtcd(
       members: (signal) => answer(false, signal, () => MEMBERS),
       v2Keys: (signal) => answer(false, signal, () => 'off' as const),
       rightsOf: (_user, signal) => answer(true, signal, () => []),
+      mayRead: (_key, signal) => answer(true, signal, () => true),
       confirmQuorum: (signal) => answer(true, signal, () => undefined),
       raiseAlarm: (memberId, _alarm, signal) => change({ memberId, raised: true }, signal),
       disarm: (memberId, _alarm, signal) => change({ memberId, raised: false }, signal),

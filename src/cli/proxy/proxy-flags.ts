@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { Option } from 'commander';
 import { hostPort, isLoopback, parseHttpAddress } from '../../base/http-address.ts';
-import { defaultStatusPort } from '../../protocol/api/proxy-status.ts';
+import { STATUS_PORT } from '../../protocol/api/proxy-status.ts';
 import { type Endpoint, urlOf } from '../../protocol/launch.ts';
 import { MOVE_KEYS } from '../../protocol/options/move-options.ts';
 import { OPTION_HEADINGS } from '../../protocol/options/option-headings.ts';
@@ -94,8 +94,10 @@ const domainKind = kindOf(
   'a domain, such as etcd.mesos, without _etcd-client._tcp in front',
   parseDomain,
 );
-const statusKind = kindOf('URL', 'one http:// URL with a port, such as http://127.0.0.1:2381', (text) =>
-  /^\s*https:|,/i.test(text) ? null : parseListenUrl(text.trim()),
+const statusKind = kindOf(
+  'URL',
+  `one http:// URL with a port, such as http://127.0.0.1:${STATUS_PORT}`,
+  (text) => (/^\s*https:|,/i.test(text) ? null : parseListenUrl(text.trim())),
 );
 
 type Row = readonly [name: string, kind: OptionKind<unknown>, about: string, whenAbsent?: string];
@@ -165,7 +167,7 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
       'listen-metrics-urls',
       statusKind,
       'One address for /livez, /readyz, /metrics and the status',
-      '127.0.0.1, the first client port plus 2',
+      `127.0.0.1:${STATUS_PORT}, or a client port other than 2379 plus 2`,
     ],
     ['log-level', OPTIONS.logLevel.kind, 'debug, info, warn, error or silent', 'info'],
   ],
@@ -252,10 +254,6 @@ export function roleOptionsOf(flags: ProxyFlags, environment: Environment): Prox
     logLevel: flags.logLevel ?? 'info',
     sandbox: environment['MESOS_SANDBOX'],
   };
-}
-
-export function statusUrlOf({ listenMetricsUrls, listenClientUrls = [] }: ProxyFlags): string {
-  return urlOf(listenMetricsUrls ?? { host: '127.0.0.1', port: defaultStatusPort(listenClientUrls) });
 }
 
 /** Rewrites Go-style flags such as `-master` to `--master`. */

@@ -3,31 +3,38 @@ import { statusLine } from '../../assessment/phrase.ts';
 import { baseOf, parseHttpAddress } from '../../base/http-address.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
-import { adviceForRevoked, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import {
+  adviceForLockout,
+  adviceForRevoked,
+  type ProxyStatus,
+  STATUS_PORT,
+} from '../../protocol/api/proxy-status.ts';
 import type { Paint } from '../common/colours.ts';
 import { alignColumns, printResult } from '../common/output.ts';
 import { labelledSection, paragraph, textOf } from '../common/text-layout.ts';
-import { type ProxyFlags, statusUrlOf } from './proxy-flags.ts';
+import { type ProxyFlags, roleOptionsOf } from './proxy-flags.ts';
 
-const STATUS_PORT = 2381;
+/** A proxy that was first started by release 0.10 or earlier keeps this port. */
+const FORMER_STATUS_PORT = 2381;
 
 export function registerStatus(command: Command): void {
   const address = new Option(
     '--proxy <url>',
-    'Address of the proxy’s status (default: derived from the proxy’s options, or 127.0.0.1:2381)',
+    `Address of the proxy’s status (default: derived from the proxy’s options, or 127.0.0.1:${STATUS_PORT})`,
   ).argParser((text) => {
-    const url = parseHttpAddress(text, STATUS_PORT);
-    if (url !== null) return baseOf(url);
-    throw new InvalidArgumentError('It must be an address, such as http://127.0.0.1:2381.');
+    const urls = [STATUS_PORT, FORMER_STATUS_PORT].flatMap((port) => parseHttpAddress(text, port) ?? []);
+    if (urls.length > 0) return [...new Set(urls.map(baseOf))];
+    throw new InvalidArgumentError(`It must be an address, such as http://127.0.0.1:${STATUS_PORT}.`);
   });
   command
     .description('Show the members, sources and connections of a running proxy')
     .addOption(address)
     .option('--json', 'Print the status as JSON')
-    .addHelpText('after', '\nExit code: 0 if the proxy has a usable member, otherwise 1.')
-    .action(async ({ proxy, json }: { readonly proxy?: string; readonly json?: true }) => {
-      const { readProxyStatus } = await import('../../runtime/proxy/read-proxy-status.ts');
-      const status = await readProxyStatus(proxy ?? statusUrlOf(command.optsWithGlobals<ProxyFlags>()));
+    .addHelpText('after', '\nExit code: 0 if the proxy is ready for clients, otherwise 1.')
+    .action(async ({ proxy, json }: { readonly proxy?: readonly string[]; readonly json?: true }) => {
+      const { findProxyStatus, statusUrlsOf } = await import('../../runtime/proxy/read-proxy-status.ts');
+      const options = roleOptionsOf(command.optsWithGlobals<ProxyFlags>(), process.env);
+      const status = await findProxyStatus(proxy ?? statusUrlsOf(options), options);
       printResult({ json }, status, (paint) => renderProxyStatus(status, paint));
       process.exitCode = status.ready ? 0 : 1;
     });
@@ -68,6 +75,7 @@ function renderProxyStatus(untrusted: ProxyStatus, paint: Paint): string {
       warnings.map((warning) => statusLine(null, warning)),
       paint,
     ),
+    ...(status.lockedOut === undefined ? [] : ['', ...adviceForLockout(status.lockedOut)]),
     ...(revoked === null
       ? []
       : ['', `The proxies of ${revoked} were revoked.`, ...adviceForRevoked(revoked)]),

@@ -6,9 +6,11 @@ import {
   MOVE_DETAILS_HEADER,
   MOVE_REPORT_HEADER,
   PROXY_REPORT_HEADER,
+  PROXY_USER_HEADER,
   parseMoveDetails,
   parseMoveReport,
   parseProxyReport,
+  reportableUser,
 } from '../../protocol/api/proxy-report.ts';
 import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
 import { DISCOVERY, discoveryDomainOf, vipOf } from '../../protocol/dns-names.ts';
@@ -59,6 +61,7 @@ export function endpointRoutes({ view, noteProxy, noteMovingProxy }: EndpointSou
         if (report !== null)
           noteProxy?.({
             ...report,
+            user: reportableUser(context.req.header(PROXY_USER_HEADER)),
             address: originOf(context),
             isServing: assess(current).isServing || isOldServing(current),
           });

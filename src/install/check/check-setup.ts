@@ -20,6 +20,7 @@ import { checkFiles } from './check-files.ts';
 import { checkOf, type Judged, judged, linesAbout, type SetupCheck, TOPIC_MS_MAX } from './check-line.ts';
 import { judgeMaster, judgePermissions, readMesos } from './check-master.ts';
 import { checkOldCluster } from './check-old-cluster.ts';
+import { checkProxies } from './check-proxies.ts';
 import { judgeRoom } from './check-room.ts';
 import { checkPlace, judgeState, readRecord } from './check-storage.ts';
 import { checkUnit } from './check-unit.ts';
@@ -107,6 +108,11 @@ export async function checkSetup(
       'state',
       'the members',
       installed.then((found) => checkReleases(options, { ...found, isAdoption }, clock)),
+    ),
+    linesAbout(
+      'state',
+      'the proxies',
+      installed.then((found) => checkProxies(options, { ...found, isAdoption }, clock)),
     ),
     linesAbout('archive', option('--archive'), place('archive')),
     linesAbout('copy', option('--archive-copy'), place('copy')),

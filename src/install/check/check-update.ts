@@ -77,7 +77,7 @@ export async function checkReleases(
   return [judged('warning', objection.problem, 'Update the members as soon as the cluster serves.')];
 }
 
-async function readView(options: SchedulerOptions, clock: Clock): Promise<PublishedView | null> {
+export async function readView(options: SchedulerOptions, clock: Clock): Promise<PublishedView | null> {
   // The view needs no token, and over HTTP no trust either.
   const url = (await schedulerUrlOf(options, clock)).replace(/^https:/, 'http:');
   try {

@@ -3,7 +3,8 @@ import { withDeadline } from '../../base/deadline.ts';
 import { describeError, hasCode } from '../../base/errors.ts';
 import { createEtcdClient } from '../../etcd/client.ts';
 import { isAccessDenied } from '../../mesos/errors.ts';
-import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import { adviceForLockout, describeLockout, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import { readStanding, type Standing } from '../../proxy/members/user-check.ts';
 import { readSecret } from '../../runtime/machine/secret-file.ts';
 import { clientAddressesOf } from '../../runtime/proxy/client-addresses.ts';
 import { listenUrlOf } from '../../runtime/proxy/client-listeners.ts';
@@ -11,6 +12,7 @@ import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
 import { openSources } from '../../runtime/proxy/proxy-sources.ts';
 import { readProxyStatus } from '../../runtime/proxy/read-proxy-status.ts';
 import { SILENT } from '../check/check-master.ts';
+import { SetupError } from '../setup/setup.ts';
 import { acceptsAt } from './direct-scheduler.ts';
 import { portsOf } from './systemd-host.ts';
 import type { Waiter } from './waiting.ts';
@@ -65,7 +67,7 @@ export async function statusOf(service: string, waiter: Waiter): Promise<ProxySt
   return await waiter.wait(`for the status of ${service}`, status).catch(() => null);
 }
 
-/** Passes a read on to etcd. Returns why that has failed, or `null`. */
+/** Passes a read on to etcd. Returns why that has failed, or `null`. Rejects if etcd refuses the proxy's user. */
 export async function readThrough(
   service: string,
   options: ProxyRoleOptions,
@@ -78,12 +80,17 @@ export async function readThrough(
   );
   // At an https address a client needs a certificate of its own, so the proxy's own reads have to do.
   if (url === undefined) return status?.ready === true ? null : 'it has no usable member';
+
+  const user = status?.lockedOut ?? lentUserOf(status);
   const client = createEtcdClient({ url }, waiter.clock);
+  const never = new AbortController().signal;
+  let standing: Standing | null;
   try {
-    await withDeadline(waiter.clock, REQUEST_MS_MAX, new AbortController().signal, (signal) =>
-      client.confirmQuorum(signal),
-    );
-    return null;
+    standing = await withDeadline(waiter.clock, REQUEST_MS_MAX, never, async (signal) => {
+      await client.confirmQuorum(signal);
+      // The proxy may not have asked yet, or may still run a release that never does.
+      return user === undefined ? null : await readStanding(client, { user }, signal);
+    });
   } catch (error) {
     return hasCode(error, 'deadline-passed', 'aborted')
       ? `a read got no answer within ${REQUEST_MS_MAX / 1000} s`
@@ -91,6 +98,16 @@ export async function readThrough(
   } finally {
     client.close();
   }
+  if (standing?.isLockedOut !== true) return null;
+
+  throw new SetupError('not-serving', `${service} runs, but ${describeLockout(standing.user)}`, {
+    hint: [...adviceForLockout(standing.user), 'Then repeat your command.'].join('\n'),
+  });
+}
+
+/** Before a move's cut-over, clients act under the name in the old cluster's certificate, which only the proxy knows. */
+function lentUserOf(status: ProxyStatus | null): string | undefined {
+  return status?.following?.epoch === 0 ? undefined : status?.tls?.certificate?.name;
 }
 
 export async function releaseNotesOf(service: string, waiter: Waiter): Promise<readonly string[]> {

@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { hasUsableMember } from '../../protocol/api/proxy-status.ts';
 import { PROXY_FILE } from '../../protocol/options/directory-options.ts';
 import { followLinks } from '../../runtime/machine/mounts.ts';
 import { clientAddressesOf } from '../../runtime/proxy/client-addresses.ts';
@@ -108,10 +109,9 @@ export async function inspectProxy(request: ProxyRequest, waiter: Waiter): Promi
     restart: [...when(socketGroup !== undefined, commandStep('chmod', '711', dataDir)), ...found.restart],
   };
   const isRunning = installed !== null && (await processOf(unit.service)) === 'running';
-  const servesOther =
-    hasOtherToken &&
-    installed?.['master'] !== values['master'] &&
-    (await statusOf(unit.service, waiter))?.ready === true;
+  const mayServeOther = hasOtherToken && installed?.['master'] !== values['master'];
+  const status = mayServeOther ? await statusOf(unit.service, waiter) : null;
+  const servesOther = status !== null && hasUsableMember(status);
   return {
     plan: unlessRefused(planProxy(service, { isRunning, servesOther }, request)),
     edits: await editSteps(file, edits),

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { MINUTE_MS } from '../../base/duration.ts';
 import { lineOf } from '../../base/shell-quote.ts';
-import { adviceForRevoked, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import { adviceForRevoked, hasUsableMember, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
 import { reportsPassedOverEpoch } from '../../protocol/released-sentences.ts';
 import { clientAddressesOf } from '../../runtime/proxy/client-addresses.ts';
 import { savedViewPathOf } from '../../runtime/proxy/proxy-files.ts';
@@ -89,7 +89,7 @@ export async function awaitRead(
 
 /** Says why the proxy's saved view keeps it from the cluster that its sources name, or returns `null`. */
 function whyHeldByView(status: ProxyStatus | null): string | null {
-  if (status === null || status.ready) return null;
+  if (status === null || hasUsableMember(status)) return null;
   if (status.otherCluster?.from != null)
     return 'keeps to a cluster of which no member serves, and has found another. It will follow that one, so restart its clients.';
 

@@ -1,7 +1,7 @@
 /*
  * What a proxy says about itself when it asks a scheduler for the endpoints. That request needs no token, because a
- * proxy without a valid one must be heard too. So a report has no free text, and no data depends on it: a
- * false one can at most keep a cut-over from starting, or let the requests fail that it claims to hold.
+ * proxy without a valid one must be heard too. So a report has no free text but a user's name, and no data
+ * depends on it: a false one can at most keep a cut-over from starting, or fail the requests that it claims to hold.
  */
 
 /** Has the proxy's random ID. If the proxy cannot serve, a space and a {@link CutOffCause} follow. */
@@ -13,7 +13,9 @@ export type CutOffCause =
   | 'no-member'
   | 'client-ports'
   | 'other-origin'
-  | 'other-cluster';
+  | 'other-cluster'
+  | 'no-socket'
+  | 'locked-out';
 
 export interface ProxyReport {
   readonly id: string;
@@ -28,6 +30,14 @@ export function encodeProxyReport(id: string, cause: CutOffCause | null): string
 export function parseProxyReport(header: string | undefined): ProxyReport | null {
   const [, id, cause = null] = /^([\w-]{1,64})(?: ([a-z-]{1,32}))?$/.exec(header ?? '') ?? [];
   return id === undefined ? null : { id, cause };
+}
+
+/** The etcd user, beside the cause `locked-out`. A scheduler of release 0.10 would ignore a report with more fields. */
+export const PROXY_USER_HEADER = 'x-etcd-mesos-proxy-user';
+
+/** Returns `null` for a name that a report cannot hold. That in an old cluster's certificate can be any text. */
+export function reportableUser(name: string | null | undefined): string | null {
+  return /^[\w.@:-]{1,64}$/.exec(name ?? '')?.[0] ?? null;
 }
 
 /** Sent beside the report while the proxy follows the old cluster of a move. */

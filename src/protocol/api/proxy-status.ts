@@ -7,13 +7,8 @@ import { quote } from '../../base/shell-quote.ts';
 export const SOURCE_NAMES = ['zookeeper', 'scheduler', 'dns', 'master'] as const;
 export type SourceName = (typeof SOURCE_NAMES)[number];
 
-/** The status port defaults to the first client port plus 2, or else to 2381, etcd's usual metrics port. */
-export function defaultStatusPort(
-  listen: readonly ({ readonly port: number } | { readonly path: string })[],
-): number {
-  const clientPort = listen.find((address) => 'port' in address)?.port ?? 2379;
-  return clientPort === 0 ? 0 : clientPort + 2;
-}
+/** The usual port of a proxy's status. */
+export const STATUS_PORT = 23481;
 
 const certificateProblemSchema = z.object({
   /** The name of the proxy's token, if the scheduler refuses it because of `tls revoke`. */
@@ -55,8 +50,10 @@ const otherClusterSchema = z.object({
 export type OtherCluster = z.infer<typeof otherClusterSchema>;
 
 export const proxyStatusSchema = z.object({
-  /** Whether at least one member is usable. */
+  /** Whether a new client would be served. If a member is usable nonetheless, `warnings` has the reason. */
   ready: z.boolean(),
+  /** The etcd user that the proxy's clients act as, if it is missing or has no rights. */
+  lockedOut: z.string().optional(),
   listen: z.array(z.string()),
   /** The version of etcd-mesos. Absent up to release 0.6. */
   build: z.string().optional(),
@@ -105,6 +102,22 @@ export const proxyStatusSchema = z.object({
   warnings: z.array(z.string()),
 });
 export type ProxyStatus = z.infer<typeof proxyStatusSchema>;
+
+export const hasUsableMember = ({ members }: Pick<ProxyStatus, 'members'>): boolean =>
+  members.some(({ usable }) => usable);
+
+export function describeLockout(user: string): string {
+  return `etcd refuses the proxy’s clients, because the user ${user} is missing or has no role with a permission`;
+}
+
+export function adviceForLockout(user: string): readonly string[] {
+  const name = quote(user);
+  return [
+    'As etcd’s root, create the user if it is missing, and give it a role. Kubernetes needs the role root.',
+    `  etcdctl user add ${name} --no-password`,
+    `  etcdctl user grant-role ${name} ROLE`,
+  ];
+}
 
 export function adviceForRevoked(name: string): readonly string[] {
   return [

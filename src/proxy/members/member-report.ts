@@ -43,6 +43,8 @@ export interface MemberReport {
   readonly isPausing?: true | undefined;
   /** Set if a supervisor says so. A member that serves both schemes is published as `http`. */
   readonly servesTls?: boolean;
+  /** Whether etcd's authentication is enabled. Usually only the leader's supervisor knows. */
+  readonly hasUsers?: boolean | undefined;
 }
 
 /**
@@ -68,13 +70,14 @@ export const isPaused = (report: MemberReport | null): boolean =>
 type EtcdStatus = Pick<Probe, 'clusterId' | 'memberId' | 'revision' | 'leaderId' | 'raftTerm' | 'isLearner'>;
 
 /** The part of an etcd client that a check needs. */
-interface Etcd {
+export interface Etcd {
   status(
     signal: AbortSignal,
   ): Promise<EtcdStatus & Pick<Probe, 'raftIndex'> & { readonly errors: readonly string[] }>;
   /** Also resolves if etcd has confirmed the quorum, and then refuses the caller's user. */
   confirmQuorum(signal: AbortSignal): Promise<unknown>;
   rightsOf(user: string, signal: AbortSignal): Promise<readonly Right[]>;
+  mayRead(key: string, signal: AbortSignal): Promise<boolean>;
   close(): void;
 }
 
@@ -187,6 +190,7 @@ function reportOf(status: MemberStatus): MemberReport {
     handedOverTerm: status.handedOverTerm === undefined ? undefined : BigInt(status.handedOverTerm),
     isPausing: status.isPausing,
     servesTls: servesTls({ tls: status.tls?.running ?? undefined }),
+    hasUsers: status.login?.isRequired ?? undefined,
   };
 }
 

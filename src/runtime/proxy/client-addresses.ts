@@ -1,11 +1,14 @@
 import { existsSync } from 'node:fs';
-import path from 'node:path';
 import { describeError } from '../../base/errors.ts';
-import { replaceFile } from '../../member/durable-file.ts';
-import { makeDirectory } from '../machine/make-directory.ts';
 import { StartError } from '../start-error.ts';
 import { DEFAULT_LISTEN, type ListenAddress, SOCKET_PATH_BYTES_MAX } from './client-listeners.ts';
-import { type ProxyFileOptions, savedViewPathOf, socketPathOf } from './proxy-files.ts';
+import {
+  earlierFilesOf,
+  type ProxyFileOptions,
+  savedViewPathOf,
+  socketPathOf,
+  writeNote,
+} from './proxy-files.ts';
 
 /*
  * Where a proxy listens. Every user of a host can reach loopback, so a new proxy with a certificate gets a Unix socket.
@@ -46,12 +49,8 @@ export async function settleClientAddresses(options: AddressOptions): Promise<re
 
   // A proxy with a typed address may share the view of one that depends on the default.
   const isNoteworthy = choice !== 'typed' || !existsSync(savedViewPathOf(options));
-  const note = noteOf(options, choice);
   try {
-    if (isNoteworthy && !existsSync(note)) {
-      await makeDirectory(path.dirname(note));
-      await replaceFile(note, '');
-    }
+    if (isNoteworthy) await writeNote(noteOf(options, choice));
   } catch (cause) {
     // At any other address, a proxy serves without its data directory.
     if (choice === 'socket')
@@ -62,6 +61,15 @@ export async function settleClientAddresses(options: AddressOptions): Promise<re
   }
 
   return clientAddressesOf(options);
+}
+
+/**
+ * Returns a function that writes today's notes again, and never rejects. If the data directory is deleted, the next start
+ * would otherwise find only a new view, and choose other addresses.
+ */
+export async function rememberNotes(options: ProxyFileOptions): Promise<() => Promise<void>> {
+  const notes = (await earlierFilesOf(options)).filter((file) => !file.endsWith('.view'));
+  return async () => void (await Promise.allSettled(notes.map(writeNote)));
 }
 
 /** Warns of a port that an earlier default has left open, until the operator has typed an address. */

@@ -1,9 +1,11 @@
 import { createServer, type Server, type Socket } from 'node:net';
+import { describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { type Endpoint, urlOf } from '../../protocol/launch.ts';
 import { SOCKET_OPTIONS } from '../../proxy/gateway/member-socket.ts';
+import { createSystemClock } from '../machine/clock.ts';
 import { listen } from '../machine/listen.ts';
-import { listenAtPath, shareSocket } from './unix-socket.ts';
+import { openUnixSocket, type SocketOptions, type UnixSocket } from './unix-socket.ts';
 
 /** A TCP address, or the path of a Unix socket. */
 export type ListenAddress = Endpoint | { readonly path: string };
@@ -18,50 +20,100 @@ export const listenUrlOf = (address: ListenAddress): string =>
 export interface ClientListeners {
   /** The listening addresses. Each has the port that was actually bound. */
   readonly urls: readonly string[];
+  /** Why clients cannot connect at some of the Unix sockets. */
+  problems(): readonly string[];
   /** Stops accepting connections, and removes the Unix sockets. Open connections are not affected. */
   close(): void;
 }
 
-interface ListenOptions {
-  /** The option that sets the addresses. */
-  readonly flag: string;
-  /** Who else may use the Unix sockets. */
-  readonly socketGroup?: string | undefined;
+interface ListenOptions extends Omit<SocketOptions, 'createServer'> {
   readonly log: Logger;
   /** @param lendsCertificate `false` at an `https` address, where clients must bring their own */
   readonly accept: (client: Socket, lendsCertificate: boolean) => void;
+  /** Called when a Unix socket that was deleted or replaced is back. Must not reject. */
+  readonly onMended?: () => Promise<void>;
 }
+
+const LOOK_EVERY_MS = 1_000;
+
+export const lendsCertificateAt = (address: ListenAddress): boolean =>
+  'path' in address || address.scheme !== 'https';
 
 /** Listens for etcd clients, and passes each one to `accept` as a paused socket. Rejects with a `StartError`. */
 export async function listenForClients(
   addresses: readonly ListenAddress[],
-  { flag, socketGroup, log, accept }: ListenOptions,
+  options: ListenOptions,
 ): Promise<ClientListeners> {
-  const servers: Server[] = [];
-  const close = (): void => {
-    for (const server of servers) server.close();
-  };
+  const { flag } = options;
+  const closed = new AbortController();
+  const problems = new Map<string, string>();
   const urls: string[] = [];
+
   try {
     for (const address of addresses) {
-      const lendsCertificate = 'path' in address || address.scheme !== 'https';
-      const server = createServer({ ...SOCKET_OPTIONS, pauseOnConnect: true }, (client) =>
-        accept(client, lendsCertificate),
-      );
-      servers.push(server);
-      if ('path' in address) await listenAtPath(server, address.path, flag);
-      if ('path' in address && socketGroup !== undefined) await shareSocket(address.path, socketGroup);
-      const url = listenUrlOf(
-        'path' in address
-          ? address
-          : { ...address, port: await listen(server, address, { host: flag, port: flag }) },
-      );
-      urls.push(url);
-      server.on('error', (error) => log.warn('failed to accept a client', { url, error }));
+      if ('path' in address) {
+        const url = listenUrlOf(address);
+        const socket = await openUnixSocket(address.path, {
+          ...options,
+          createServer: () => serverFor(address, options),
+        });
+        closed.signal.addEventListener('abort', () => socket.close());
+        void keepListening({ url, socket, problems }, options, closed.signal);
+        urls.push(url);
+      } else {
+        const server = serverFor(address, options);
+        closed.signal.addEventListener('abort', () => server.close());
+        urls.push(urlOf({ ...address, port: await listen(server, address, { host: flag, port: flag }) }));
+      }
     }
   } catch (error) {
-    close();
+    closed.abort();
     throw error;
   }
-  return { urls, close };
+
+  return { urls, problems: () => [...problems.values()], close: () => closed.abort() };
+}
+
+function serverFor(address: ListenAddress, { log, accept }: ListenOptions): Server {
+  const server = createServer({ ...SOCKET_OPTIONS, pauseOnConnect: true }, (client) =>
+    accept(client, lendsCertificateAt(address)),
+  );
+  return server.once('listening', () =>
+    server.on('error', (error) =>
+      log.warn('failed to accept a client', { url: listenUrlOf(address), error }),
+    ),
+  );
+}
+
+interface Watched {
+  readonly url: string;
+  readonly socket: UnixSocket;
+  /** By URL. */
+  readonly problems: Map<string, string>;
+}
+
+async function keepListening(
+  { url, socket, problems }: Watched,
+  { log, onMended }: ListenOptions,
+  closed: AbortSignal,
+): Promise<void> {
+  const clock = createSystemClock();
+
+  while (!closed.aborted) {
+    try {
+      if (await socket.mend()) {
+        log.warn('the socket was deleted or replaced, and is bound again', { url });
+        await onMended?.();
+      }
+      problems.delete(url);
+    } catch (error) {
+      const problem = `clients cannot connect to ${url}: ${describeError(error)}`;
+      if (!problems.has(url)) log.warn('the socket is lost', { problem });
+      problems.set(url, problem);
+    }
+    await clock.sleep(LOOK_EVERY_MS, closed);
+  }
+
+  // It may have been bound again while the listeners were closed.
+  socket.close();
 }

@@ -1,7 +1,7 @@
 import { BUILD, BUILD_ID, VERSION } from '../../base/build.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
-import { defaultStatusPort, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
 import { type Endpoint, urlOf } from '../../protocol/launch.ts';
 import { heldSchema } from '../../proxy/certificate/certificate-keeper.ts';
 import { savedMembersSchema } from '../../proxy/members/member-table.ts';
@@ -13,19 +13,20 @@ import { createSystemClock } from '../machine/clock.ts';
 import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
 import { readSecret } from '../machine/secret-file.ts';
 import { type ApiServer, startApiServer } from '../scheduler/api-server.ts';
-import { type AddressOptions, exposureOf, settleClientAddresses } from './client-addresses.ts';
-import { listenForClients } from './client-listeners.ts';
+import { type AddressOptions, exposureOf, rememberNotes, settleClientAddresses } from './client-addresses.ts';
+import { type ClientListeners, lendsCertificateAt, listenForClients } from './client-listeners.ts';
 import { openEpochFile } from './epoch-file.ts';
 import { certificatePathOf, savedViewPathOf } from './proxy-files.ts';
 import { openProxyMachine } from './proxy-machine.ts';
 import { openSources } from './proxy-sources.ts';
 import { openSavedFile } from './saved-file.ts';
+import { settleStatusPort } from './status-port.ts';
 
 export interface ProxyRoleOptions extends AddressOptions, MoveOptions {
   readonly socketGroup?: string | undefined;
   /** If `null`, the proxy holds no certificate. */
   readonly tokenFile: string | null;
-  /** If `null`, the status is served on loopback, at the {@link defaultStatusPort}. */
+  /** If `null`, the status is served on loopback, at the port of {@link settleStatusPort}. */
   readonly statusAddress: Endpoint | null;
   /** If it is set, the proxy serves only one epoch. */
   readonly epochFile?: string | undefined;
@@ -90,14 +91,19 @@ export async function runProxy(
       save,
       savedView,
       epochFile,
+      lendsNoCertificate: options.listen?.some(lendsCertificateAt) === false,
+      listenProblems: () => listeners.problems(),
     },
     sources,
   );
-  const listeners = await listenForClients(await settleClientAddresses(options), {
+  const hasMoved = (saved.initial?.view?.epoch ?? 0) > 0;
+  const statusPort = await settleStatusPort(options, old !== undefined && !hasMoved);
+  const listeners: ClientListeners = await listenForClients(await settleClientAddresses(options), {
     flag: '--listen-client-urls',
     socketGroup: options.socketGroup,
     log,
     accept: proxy.accept,
+    onMended: await rememberNotes(options),
   });
   const listen = [...listeners.urls];
   const exposure = exposureOf(options, listen);
@@ -121,7 +127,7 @@ export async function runProxy(
       ].filter((one) => one != null),
     };
   };
-  const api = await serveStatus(options, status, log);
+  const api = await serveStatus(options.statusAddress ?? statusPort, status, log);
   log.info('proxy listens', { urls: listen, statusUrl: api.url });
   signal.addEventListener('abort', listeners.close);
   if (signal.aborted) listeners.close();
@@ -150,8 +156,9 @@ async function openCertificate(tokenFile: string | null, file: string, log: Logg
   };
 }
 
+/** @param address the typed address, or else the default port */
 async function serveStatus(
-  { statusAddress, listen }: ProxyRoleOptions,
+  address: Endpoint | number,
   status: () => ProxyStatus,
   log: Logger,
 ): Promise<Pick<ApiServer, 'close'> & { readonly url: string }> {
@@ -164,10 +171,10 @@ async function serveStatus(
     );
     return { url: urlOf({ host, port: server.port }), close: server.close };
   };
-  if (statusAddress !== null) return await start(statusAddress);
+  if (typeof address !== 'number') return await start(address);
   const host = '127.0.0.1';
   // If the default status port is taken, use any free port, so that the proxy can still serve clients.
-  return await start({ host, port: defaultStatusPort(listen ?? []) }).catch((error: unknown) => {
+  return await start({ host, port: address }).catch((error: unknown) => {
     log.warn('using a free port for the status', { reason: describeError(error) });
     return start({ host, port: 0 });
   });

@@ -1,17 +1,91 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { chmod, lstat, rm } from 'node:fs/promises';
+import type { BigIntStats } from 'node:fs';
+import { chmod, chown, lstat, rm, stat } from 'node:fs/promises';
 import { connect, type Server } from 'node:net';
+import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { describeError, hasCode } from '../../base/errors.ts';
+import { makeDirectory } from '../machine/make-directory.ts';
 import { StartError } from '../start-error.ts';
+
+export interface SocketOptions {
+  /** The option that sets the path. */
+  readonly flag: string;
+  /** Who else may use the socket. */
+  readonly socketGroup?: string | undefined;
+  readonly createServer: () => Server;
+}
+
+export interface UnixSocket {
+  /**
+   * Listens anew if the path no longer leads to this process, and then resolves with `true`. Rejects if clients cannot
+   * connect there.
+   */
+  mend(): Promise<boolean>;
+  close(): void;
+}
+
+/** A socket that has lost its path still serves a container that has mounted it as a file. */
+const FORMER_SERVERS_MAX = 8;
+
+/** Rejects with a {@link StartError}. */
+export async function openUnixSocket(path: string, options: SocketOptions): Promise<UnixSocket> {
+  const bound: { readonly server: Server; readonly file: BigIntStats }[] = [];
+  const bind = async (): Promise<void> => {
+    const server = options.createServer();
+    try {
+      await listenAtPath(server, path, options.flag);
+      if (options.socketGroup !== undefined) await shareSocket(path, options.socketGroup);
+      bound.push({ server, file: await lstat(path, { bigint: true }) });
+    } catch (error) {
+      server.close();
+      throw error;
+    }
+  };
+
+  await bind();
+  const folder = await stat(dirname(path));
+
+  return {
+    mend: async () => {
+      // The number of a socket's inode is not used again while its server is open.
+      const found = await fileAt(path);
+      if (bound.some(({ file }) => file.dev === found?.dev && file.ino === found.ino)) return false;
+
+      // Closing a server deletes whatever has its path, so that must be free first.
+      await removeIfStale(path, options.flag);
+      if (bound.length > FORMER_SERVERS_MAX) bound.shift()?.server.close();
+
+      if ((await makeDirectory(dirname(path))) !== undefined) {
+        await chmod(dirname(path), folder.mode);
+        // Only root may give a folder away.
+        await chown(dirname(path), folder.uid, folder.gid).catch(() => undefined);
+      }
+      await bind();
+      return true;
+    },
+    close: () => {
+      for (const { server } of bound) server.close();
+    },
+  };
+}
+
+async function fileAt(path: string): Promise<BigIntStats | null> {
+  try {
+    return await lstat(path, { bigint: true });
+  } catch (error) {
+    if (hasCode(error, 'ENOENT')) return null;
+    throw error;
+  }
+}
 
 /**
  * Listens at a Unix socket that only this user and root can use. Replaces a socket that a killed process has left
  * behind, but no other file. Rejects with a {@link StartError}.
  * @param flag the option that sets the path
  */
-export async function listenAtPath(server: Server, path: string, flag: string): Promise<void> {
+async function listenAtPath(server: Server, path: string, flag: string): Promise<void> {
   try {
     await removeIfStale(path, flag);
     // `listen` binds before it returns, so the socket is private from its first moment.
@@ -35,7 +109,7 @@ export async function listenAtPath(server: Server, path: string, flag: string): 
 const GROUP_LOOKUP_MS_MAX = 30_000;
 
 /** Lets a group use the socket too. Rejects with a {@link StartError}. */
-export async function shareSocket(path: string, group: string): Promise<void> {
+async function shareSocket(path: string, group: string): Promise<void> {
   try {
     // Node.js cannot look a group up by its name.
     await promisify(execFile)('chgrp', ['--', group, path], { timeout: GROUP_LOOKUP_MS_MAX });

@@ -28,9 +28,22 @@ test('a proxy is named once it has been cut off for a while, and until it says o
   const reportFor = startWorld();
   expect(await reportFor(20_000, ['a no-member', 'b'])).toEqual([]);
   expect(await reportFor(10_000, ['a no-certificate', 'b'])).toEqual([
-    `1 proxy cannot reach the members, although the scheduler can: ${FAR.remoteAddress} has no valid certificate`,
+    `1 proxy cannot serve, although the members do: ${FAR.remoteAddress} has no valid certificate`,
   ]);
   expect(await reportFor(10_000, ['a', 'b'])).toEqual([]);
+});
+
+test.for([
+  ['kubernetes', 'kubernetes'],
+  ['<b>some text</b>', 'such a user'],
+])('a proxy that is locked out as %s is named at once, and until it says otherwise', async ([user, name]) => {
+  const reportFor = startWorld();
+  expect(
+    await reportFor(10_000, ['a locked-out'], sampleView(), { 'x-etcd-mesos-proxy-user': user }),
+  ).toEqual([
+    `1 proxy cannot serve, for lack of an etcd user with a role: ${FAR.remoteAddress} acts as ${name}`,
+  ]);
+  expect(await reportFor(10_000, ['a'])).toEqual([]);
 });
 
 test('the report of a proxy that has ended expires', async () => {
@@ -54,7 +67,7 @@ test.for([
 ])('a report that was forwarded for %s names %s, and never has the caller’s words', async ([from, name]) => {
   const reports = ['a a-later-cause', 'b <b>text</b>', `${'c'.repeat(65)} no-member`, ''];
   expect(await startWorld()(30_000, reports, sampleView(), { 'x-forwarded-for': from })).toEqual([
-    `1 proxy cannot reach the members, although the scheduler can: ${name} cannot serve`,
+    `1 proxy cannot serve, although the members do: ${name} cannot serve`,
   ]);
 });
 

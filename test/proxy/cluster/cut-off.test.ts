@@ -87,7 +87,7 @@ test('status names a proxy that reaches the supervisors of an open cluster, but 
 
   await awaitWarning(trial, /^1 proxy .*: 127.0.0.1 cannot connect to the client ports$/);
   const { stdout } = await runCli(['proxy', 'status', `--proxy=${proxy.statusUrl}`]);
-  expect(stdout).toContain('the connections to the client port');
+  expect(stdout).toMatch(/^not ready.*the connections to the client port/s);
 
   isClosed = false;
   await awaitWarning(trial, /^$/);
