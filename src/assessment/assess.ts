@@ -1,7 +1,7 @@
 import { type MessageFields, withMessageFields } from '../base/message.ts';
 import type { TlsView } from '../protocol/api/tls-view.ts';
 import type { PublishedView, ViewWarning } from '../protocol/api/view.ts';
-import { alarmsOf, conditionsOf, failedDrillsOf } from './conditions.ts';
+import { alarmsOf, conditionsOf, failedDrillsOf, servingVotersOf } from './conditions.ts';
 import type { NextStep } from './phrase.ts';
 import { type Finding, kindOf, type ProblemKind } from './problems.ts';
 import { type Safety, safetyOf } from './safety.ts';
@@ -47,9 +47,10 @@ export function assess(view: PublishedView): Assessment {
   const health: Assessment['health'] =
     blindness === null
       ? { ...view.health, state }
-      : { ...view.health, state: 'unknown', healthyVoters: 0, leader: null };
+      : { state: 'unknown', voters: view.health.voters, healthyVoters: 0, leader: null };
   // Members whose disks hang still name a leader, so the quorum does not count as lost although none of them serves.
-  const isServing = ['healthy', 'degraded', 'needs-user'].includes(health.state) && health.healthyVoters > 0;
+  const isServing =
+    ['healthy', 'degraded', 'needs-user'].includes(health.state) && servingVotersOf(health) > 0;
   return { health, isServing, alarms, mayDiffer, isSplit, blindness, problems, safety: safetyOf(problems) };
 }
 

@@ -149,6 +149,7 @@ function stateOf(member: PublishedMember): string {
   if (member.seat === null) return 'waiting for an offer';
   if (member.wasHealthy !== undefined) return 'unknown';
   if (member.healthy) return 'healthy';
+  if (member.hasLostFiles === true) return 'lost files';
   // `phase` comes from the supervisor's last report. The task may have been lost since then.
   const isLost = /GONE|UNREACHABLE|LOST|UNKNOWN|DROPPED|FAILED|KILLED|FINISHED/.test(member.mesosState ?? '');
   const isSilent = member.revision === null && (isLost || member.problem !== null);

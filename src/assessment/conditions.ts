@@ -39,13 +39,18 @@ export function conditionsOf(view: PublishedView, isBlind: boolean): readonly Co
 const isReported = ({ blocked, warnings }: PublishedView, ...codes: readonly ProblemCode[]): boolean =>
   [...blocked, ...warnings].some(({ code }) => codes.some((one) => one === code));
 
+export function servingVotersOf({ healthyVoters, votersWithoutFiles = 0 }: PublishedView['health']): number {
+  return healthyVoters + votersWithoutFiles;
+}
+
 function quorumConditions(view: PublishedView): readonly Condition[] {
   const { state, voters, healthyVoters } = view.health;
   const { outlook } = view.recovery;
   if (outlook !== null) return when(!isReported(view, 'no-quorum'), 'no-quorum', readMessage(outlook));
   if (state === 'forming') return [];
   const message = `${healthyVoters} of ${countOf(voters, 'voter')} healthy`;
-  if (state === 'unknown' || state === 'quorum-lost' || healthyVoters <= voters - healthyVoters)
+  const serving = servingVotersOf(view.health);
+  if (state === 'unknown' || state === 'quorum-lost' || serving <= voters - serving)
     return [{ code: 'quorum-unconfirmed', message }];
   if (healthyVoters < Math.max(voters, view.size))
     return [{ code: 'voters-missing', message: `${message}, ${view.size} configured` }];
@@ -67,9 +72,10 @@ function memberConditions(view: PublishedView): readonly Condition[] {
   return [
     ...when(slots !== '', 'disk-space-unknown', `the free disk space of ${slots} is unknown`),
     ...when(alarms.length > 0, 'etcd-alarm', `etcd refuses writes (alarm ${alarms.join(', ')})`),
-    ...view.members.flatMap(({ slot, problem }): readonly Condition[] =>
-      problem === null ? [] : [{ code: 'member-unhealthy', slot, message: problem }],
-    ),
+    ...view.members.flatMap(({ slot, problem, hasLostFiles }): readonly Condition[] => {
+      const code = hasLostFiles === true ? 'member-lost-files' : 'member-unhealthy';
+      return problem === null ? [] : [{ code, slot, message: problem }];
+    }),
   ];
 }
 

@@ -30,6 +30,7 @@ import {
   holdsLog,
   io,
   isLogOf,
+  listDataFiles,
   logOf,
   readJson,
   type VolumeRoots,
@@ -129,6 +130,7 @@ export function createFileVolume(path: string, options: FileVolumeOptions = {}):
       const log = walRoot === null ? join(dataOf(epoch), 'member', 'wal') : logOf(walRoot, epoch);
       return await io(dataOf(epoch), async () => await isDataEmpty(dataOf(epoch), log));
     },
+    listFiles: async (epoch) => await io(dataOf(epoch), async () => await listDataFiles(roots(), epoch)),
     readRecoveryFiles: async (epoch) => await io(root, async () => await readRecoveryFiles(roots(), epoch)),
     markDraft: async (draft) => await io(root, async () => await markDraft(roots(), draft)),
     adoptDraft: async (identity) => await io(root, async () => await adoptDraft(roots(), identity)),

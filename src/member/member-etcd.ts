@@ -18,6 +18,7 @@ import { createAppliedIndexRepair } from './applied-index-repair.ts';
 import { commandOf, type EtcdCommandOptions, setupOf } from './etcd-command.ts';
 import { EtcdMonitor, type PollResult, UNSETTLED_MS } from './etcd-monitor.ts';
 import { EtcdProcess, type LastExit } from './etcd-process.ts';
+import { FileWatch } from './file-watch.ts';
 import { checkPollResult, type MemberView, type Work } from './member-decisions.ts';
 import { type OperatorFlags, operatorFlagsOf, withoutRejected } from './operator-flags.ts';
 import { describeHolder, type Orphans, type PortHolder } from './orphans.ts';
@@ -61,6 +62,7 @@ export class MemberEtcd {
   readonly #options: MemberEtcdOptions;
   readonly #volume: VolumeState;
   readonly #onChange: () => void;
+  readonly #files: FileWatch;
   #running: { readonly monitor: EtcdMonitor; readonly client: EtcdClient } | null = null;
   /** Describes etcd's last exit. Cleared once etcd is serving again. */
   #exitTrouble: string | null = null;
@@ -80,6 +82,7 @@ export class MemberEtcd {
     this.#volume = volume;
     this.#flags = operatorFlagsOf(options.launch.etcd.flags, options.etcdVersion);
     this.#onChange = onChange;
+    this.#files = new FileWatch({ ...options, listFiles: () => volume.listFiles(), onChange });
     this.process = new EtcdProcess({
       clock: runningClock(options.clock),
       processes: options.processes,
@@ -93,6 +96,7 @@ export class MemberEtcd {
       onStarted: (pid, ended) => {
         options.log.info('etcd started', { pid, restarts: this.process.restarts });
         this.#compactionHash = undefined;
+        this.#files.noteStart();
         void this.#awaitLog(ended);
         void this.#monitor(ended);
       },
@@ -130,6 +134,7 @@ export class MemberEtcd {
     | 'flagProblem'
     | 'compactionHash'
     | 'snapshotIndex'
+    | 'lostFiles'
   > {
     const { state, pid, restarts, lastExit, servesPeers } = this.process;
     const version = this.#options.etcdVersion.text;
@@ -144,6 +149,7 @@ export class MemberEtcd {
       flagProblem: this.#flags.problem,
       compactionHash: this.#compactionHash,
       snapshotIndex: this.#snapshotIndex,
+      lostFiles: this.#files.loss,
       openFilesMax: this.#options.openFilesMax,
       portsTaken: this.#portHolders.map(({ port }) => port),
       differs: state === 'backing-off' && reportsInconsistency(lastExit?.line ?? ''),
@@ -210,6 +216,7 @@ export class MemberEtcd {
     await this.process.stop(STOP_GRACE_MS);
     this.#quorumAtMs = null;
     this.#snapshotIndex = undefined;
+    this.#files.forget();
     await this.#volume.createData(identity);
     this.#exitTrouble = null;
   }
@@ -219,6 +226,7 @@ export class MemberEtcd {
     await this.kill();
     this.#quorumAtMs = null;
     this.#snapshotIndex = undefined;
+    this.#files.forget();
     await this.#volume.adoptDraft(identity);
     this.#exitTrouble = null;
   }
@@ -298,6 +306,7 @@ export class MemberEtcd {
 
   #noteServing(): void {
     this.process.noteServing();
+    this.#files.noteServing();
     this.#refusal = undefined;
     this.#exitTrouble = null;
     this.#portHolders = [];
@@ -352,8 +361,8 @@ export class MemberEtcd {
   }
 
   /**
-   * Prevents a restart if the WAL has disappeared. Postpones the restart while the volume is unreadable, because etcd
-   * would treat an unreadable WAL as missing.
+   * Prevents a restart if the WAL or its end has disappeared. Postpones the restart while the volume is unreadable,
+   * because etcd would treat an unreadable WAL as missing.
    */
   async #mayRestart(): Promise<'yes' | 'later' | 'no'> {
     await this.#volume.readData();
@@ -362,6 +371,11 @@ export class MemberEtcd {
     if (trouble !== null) return trouble.dataProblem === null ? 'later' : 'no';
     if (logSeen && data !== 'present') {
       this.#volume.noteDataProblem('data-missing');
+      return 'no';
+    }
+    const cut = await this.#files.findCutLog();
+    if (cut !== null) {
+      this.#volume.noteDataProblem('data-rolled-back', `etcd must not start again, because ${cut}`);
       return 'no';
     }
     if (this.process.lastExit?.line.includes('address already in use') === true) {

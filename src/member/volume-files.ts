@@ -1,9 +1,10 @@
 import { mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import * as z from 'zod';
+import { segmentsOf } from '../backup/wal/format.ts';
 import { describeError, hasCode } from '../base/errors.ts';
 import { replaceFile, syncDirectory } from './durable-file.ts';
-import { type StoredIdentity, VolumeError } from './volume.ts';
+import { type DataFiles, type StoredIdentity, VolumeError } from './volume.ts';
 
 /* Finds, reads and writes the files on a member's volumes. `volume.ts` describes their layout. */
 
@@ -38,6 +39,36 @@ export async function isLogOf(
  */
 export async function holdsLog(directory: string): Promise<boolean> {
   return (await namesIn(directory)).some((name) => name.endsWith('.wal'));
+}
+
+export async function listDataFiles({ data, wal }: VolumeRoots, epoch: number): Promise<DataFiles> {
+  const member = join(epochDirectory(data, epoch), 'data', 'member');
+  const log = wal === null ? join(member, 'wal') : logOf(wal, epoch);
+
+  const needed = [
+    join(member, 'snap', 'db'),
+    join(epochDirectory(data, epoch), 'identity.json'),
+    join(data, 'volume.json'),
+    ...(wal === null ? [] : [join(epochDirectory(wal, epoch), 'log.json'), join(wal, 'volume.json')]),
+  ];
+  const missing: string[] = [];
+  for (const file of needed) if (!(await exists(file))) missing.push(basename(file));
+
+  const segments: DataFiles['segments'][number][] = [];
+  for (const segment of segmentsOf(await namesIn(log))) {
+    try {
+      segments.push({ ...segment, inode: (await stat(join(log, segment.name), { bigint: true })).ino });
+    } catch (error) {
+      if (!hasCode(error, 'ENOENT')) throw error;
+    }
+  }
+
+  // After the WAL, because etcd writes a snapshot before it deletes the segments that precede it.
+  const indexes = (await namesIn(join(member, 'snap')))
+    .flatMap((name) => /^[0-9a-f]{16}-([0-9a-f]{16})\.snap$/.exec(name)?.[1] ?? [])
+    .map((digits) => Number.parseInt(digits, 16));
+
+  return { missing, segments, snapshotIndex: Math.max(0, ...indexes) };
 }
 
 /** Lists a directory. A missing directory counts as empty. */

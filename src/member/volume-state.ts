@@ -6,6 +6,7 @@ import type { DataDraft } from '../protocol/recovery/jobs.ts';
 import { DeliveryError, type MemberCredentials, type TlsDelivery } from './credentials.ts';
 import { checkData, type DataProblem, type DataState, isBehind, raiseFloor } from './member-decisions.ts';
 import {
+  type DataFiles,
   type Fence,
   type MemberVolume,
   type RecoveryFiles,
@@ -126,6 +127,10 @@ export class VolumeState {
 
     const isEmpty = await this.#options.volume.isEmpty(identity.epoch).catch(() => false);
     this.#note({ isEmpty });
+  }
+
+  async listFiles(): Promise<DataFiles> {
+    return await this.#options.volume.listFiles(this.#known.identity?.epoch ?? 0);
   }
 
   noteDataProblem(

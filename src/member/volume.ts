@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import type { Segment } from '../backup/wal/format.ts';
 import { CodedError } from '../base/errors.ts';
 import { etcdId, slotName } from '../protocol/identifiers.ts';
 import type { LogPosition } from '../protocol/member-status.ts';
@@ -56,6 +57,8 @@ export interface MemberVolume {
   dataState(epoch: number): Promise<'absent' | 'empty' | 'present'>;
   /** Whether etcd has neither a log entry nor any part of a snapshot. */
   isEmpty(epoch: number): Promise<boolean>;
+  /** Lists what the next start of etcd would find. A file that is gone is no error. */
+  listFiles(epoch: number): Promise<DataFiles>;
   /** @param epoch the member's current epoch, or 0 if it has none */
   readRecoveryFiles(epoch: number): Promise<RecoveryFiles>;
   /** Records that the data directory written by `RecoveryDisk.writeDraft` is complete. */
@@ -73,6 +76,16 @@ export interface MemberVolume {
   /** Returns the absolute path of the WAL directory, or `null` if the WAL is inside the data directory. */
   logDirectory(epoch: number): string | null;
 }
+
+export interface DataFiles {
+  /** Those of the database and of our own metadata files that do not exist. */
+  readonly missing: readonly string[];
+  /** The files of the WAL, oldest first. */
+  readonly segments: readonly (Segment & { readonly inode: bigint })[];
+  /** The Raft index of the newest `.snap` file, or 0. */
+  readonly snapshotIndex: number;
+}
+
 export type RecoveryFiles = Pick<RecoveryStatus, 'draft' | 'hasWorkFiles' | 'hasOldEpochs'>;
 
 /** Paths relative to the data volume. A draft's small WAL is also stored here, since the WAL volume may be full. */

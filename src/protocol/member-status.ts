@@ -181,6 +181,11 @@ export const memberStatusSchema = z.object({
   snapshotIndex: uint64Text.optional(),
   /** Set if etcd has been started, and its files were just seen to hold no log entry and no part of a snapshot. */
   isEmpty: z.literal(true).optional(),
+  /**
+   * Set if files have vanished under the running etcd, and says which. It still serves and votes, so this is neither a
+   * `problem` nor a `dataProblem`, for which proxies would leave it.
+   */
+  lostFiles: z.string().optional(),
   /** Whether the data of `identity` is marked as outvoted. Absent if the supervisor is too old for that mark. */
   isOutvoted: z.boolean().optional(),
   /**

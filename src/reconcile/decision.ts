@@ -143,5 +143,7 @@ export interface ClusterHealth {
   readonly state: 'forming' | 'healthy' | 'degraded' | 'quorum-lost' | 'needs-user' | 'unknown';
   readonly voters: number;
   readonly healthyVoters: number;
+  /** The voters that serve, and are unhealthy only because their files are gone. Absent if there are none. */
+  readonly votersWithoutFiles?: number;
   readonly leader: string | null;
 }

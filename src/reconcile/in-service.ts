@@ -24,5 +24,10 @@ export function isInService(facts: Facts, seat: Seat): boolean {
   if (seat.lost === null) return true;
 
   const status = freshStatus(facts, seat);
-  return waitsForRoom(facts.record, seat) && status !== null && !isDisabled(status);
+  return (
+    waitsForRoom(facts.record, seat) &&
+    status !== null &&
+    !isDisabled(status) &&
+    status.lostFiles === undefined
+  );
 }

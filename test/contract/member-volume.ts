@@ -121,6 +121,8 @@ export function memberVolumeContract(create: () => Promise<VolumeFixture>): void
     expect(await volume.readIdentity()).toMatchObject({ epoch: 10, token: 'token-10' });
     expect(await volume.dataState(1)).toBe('present');
     expect(await volume.dataState(10)).toBe('empty');
+    expect((await volume.listFiles(1)).segments).toMatchObject([{ sequence: 0, firstIndex: 0 }]);
+    expect((await volume.listFiles(10)).segments).toEqual([]);
     expect(volume.dataDirectory(1)).not.toBe(volume.dataDirectory(10));
   });
 

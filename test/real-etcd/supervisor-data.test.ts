@@ -1,6 +1,7 @@
-import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { segmentName } from '../../src/backup/wal/format.ts';
 import type { Launch } from '../../src/protocol/launch.ts';
 import { scenarioEtcd } from './binaries.ts';
 import { createSupervisedMember, resume, type SupervisedMember, TOKEN } from './supervised-member.ts';
@@ -63,6 +64,44 @@ describe(`etcd ${binary.version.text}`, () => {
     process.kill(before.etcd?.pid ?? Number.NaN, 'SIGKILL');
     const after = await member.statusWhere('the member has failed', ({ phase }) => phase === 'failed');
     expect(after).toMatchObject({ dataProblem: 'data-missing', probe: null });
+  });
+
+  test('files that vanish under the running etcd are reported, and it goes on serving', async () => {
+    await member.start();
+    const before = await member.bootstrap();
+    const data = join(member.volumePath, 'epoch-1', 'data');
+    const aside = join(member.volumePath, 'aside');
+
+    for (const [path, message] of [
+      [join(data, 'member', 'snap', 'db'), 'its file db is gone'],
+      [join(data, 'member', 'wal', segmentName(0, 0)), 'its WAL is gone'],
+    ] as const) {
+      await rename(path, aside);
+      const status = await member.statusWhere(message, ({ lostFiles }) => lostFiles === message);
+      expect(status).toMatchObject({ phase: 'running', dataProblem: null, etcd: { pid: before.etcd?.pid } });
+
+      await rename(aside, path);
+      await member.statusWhere('the file is back', ({ lostFiles }) => lostFiles === undefined);
+    }
+  });
+
+  test('etcd is not started again on a copy that has taken the place of its log', async () => {
+    await member.start();
+    const before = await member.bootstrap();
+    const log = join(member.volumePath, 'epoch-1', 'data', 'member', 'wal', segmentName(0, 0));
+    const aside = join(member.volumePath, 'aside');
+
+    // Only a log that the supervisor has seen whole can be told from its copy.
+    await rename(log, aside);
+    await member.statusWhere('the log is missed', ({ lostFiles }) => lostFiles !== undefined);
+    await rename(aside, log);
+    await member.statusWhere('the log is back', ({ lostFiles }) => lostFiles === undefined);
+
+    await copyFile(log, aside);
+    await rename(aside, log);
+    process.kill(before.etcd?.pid ?? Number.NaN, 'SIGKILL');
+    const after = await member.statusWhere('the member has failed', ({ phase }) => phase === 'failed');
+    expect(after.dataProblem).toBe('data-rolled-back');
   });
 
   describe('with the WAL on a second volume', () => {

@@ -42,6 +42,7 @@ export interface SmallMember {
   /** The highest log position stored on the member's volume. */
   floor: MemberStatus['floor'];
   dataProblem: MemberStatus['dataProblem'];
+  lostFiles?: MemberStatus['lostFiles'];
   servesPeers: boolean;
   /** The supervisor's protocol version. */
   space: MemberStatus['space'];
@@ -294,6 +295,7 @@ export class SmallWorld {
       phase: member.phase,
       problem: member.phase === 'backing-off' ? 'etcd exited' : null,
       dataProblem: member.dataProblem,
+      lostFiles: member.lostFiles,
       fence: member.fence,
       identity: member.identity,
       floor: member.floor,

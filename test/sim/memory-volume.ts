@@ -111,6 +111,12 @@ export function createMemoryDisk(options: MemoryDiskOptions = {}): MemoryDisk {
       const hasLog = read().data.get(epoch) === 'present';
       return !(options.hasReceived?.(dataDirectory(epoch)) ?? hasLog);
     },
+    listFiles: async (epoch) => {
+      const hasLog = options.dataPresent?.(dataDirectory(epoch)) ?? read().data.get(epoch) === 'present';
+      const segment = { name: 'first.wal', sequence: 0, firstIndex: 0, inode: 1n };
+      const missing = read().identities.has(epoch) ? [] : ['identity.json'];
+      return { missing, segments: hasLog ? [segment] : [], snapshotIndex: 0 };
+    },
     ...recoveryMethods(read, write),
     dataDirectory,
     logDirectory: () => null,

@@ -119,6 +119,12 @@ export const MEMBER_PROBLEMS = {
     meaning: 'Starting this member is not safe now.',
     remedy: 'Bring the other members back.',
   }),
+  'member-lost-files': row('warning', 'data', 'DataNotSafe', {
+    meaning:
+      'The member serves from [files that are gone](operate.md#when-a-member-is-healthy), and is being replaced.',
+    remedy: 'Do not restart its host. Stop what deletes the files, and leave room for one more member.',
+    next: REPAIR,
+  }),
   'member-unhealthy': row('warning', 'data', 'MemberDown', {
     meaning: 'The member does not [serve](operate.md#when-a-member-is-healthy).',
     guidance:

@@ -1,5 +1,6 @@
 import { ARCHIVE_SERIES } from '../../archiving/archive-metrics.ts';
 import { assess, type Problem, problemsAt } from '../../assessment/assess.ts';
+import { servingVotersOf } from '../../assessment/conditions.ts';
 import { VERDICTS } from '../../assessment/safety.ts';
 import {
   countByCode,
@@ -110,7 +111,7 @@ export const SERIES: readonly Series[] = [
     'cluster_spare_voters',
     'How many more voters can fail. Negative while no quorum is known to serve. Omitted until the cluster has formed.',
     [],
-    (view) => (shouldServe(view) ? [[{}, view.health.healthyVoters - quorumOf(view.health.voters)]] : []),
+    (view) => (shouldServe(view) ? [[{}, servingVotersOf(view.health) - quorumOf(view.health.voters)]] : []),
   ),
   labelled(
     'gauge',

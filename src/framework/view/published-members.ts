@@ -6,6 +6,7 @@ import type { MemberStatus, Probe } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { consequencesOf } from '../../reconcile/losses.ts';
+import { whyUnrestartable } from '../../reconcile/members/lost-files.ts';
 import type { MemberView, Observation } from '../../reconcile/observation.ts';
 import { slotsOf } from '../../reconcile/pass.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
@@ -59,6 +60,7 @@ function memberOf(seat: Seat, { observation: seen, decision, archive }: Known): 
     diskFreeBytes: member?.status?.freeBytes?.data,
     walFreeBytes: member?.status?.freeBytes?.wal,
     busy: member?.status?.busy ?? null,
+    ...(whyUnrestartable(member?.status) !== null && { hasLostFiles: true }),
     problem:
       problemOf(seat, view) ?? (member?.role === 'voter' ? readProblemOf(seat, view, archive?.work) : null),
     restarts: status?.etcd?.restarts ?? 0,
@@ -104,7 +106,7 @@ function problemOf(seat: Seat, view: MemberView | undefined): string | null {
   }
   if (status?.isPausing === true && status.busy === null && status.probe?.confirmedMembers == null)
     return 'etcd does not serve while it hashes its database for the scheduler';
-  return status?.problem ?? null;
+  return status?.problem ?? whyUnrestartable(status);
 }
 
 function readProblemOf(

@@ -13,6 +13,7 @@ export const shareableStatusSchema = memberStatusSchema
     task: true,
     phase: true,
     dataProblem: true,
+    lostFiles: true,
     fence: true,
     floor: true,
     probe: true,

@@ -74,6 +74,8 @@ const memberViewSchema = z.object({
   alarms: z.array(z.object({ memberId: z.string(), alarm: z.string() })).default([]),
   /** The operation in progress, such as defragmentation. etcd may not respond until the operation finishes. */
   busy: z.string().nullable().default(null),
+  /** Set if etcd runs on files that are gone. */
+  hasLostFiles: z.literal(true).optional(),
   problem: z.string().nullable(),
   /** The number of times the supervisor has restarted etcd in this task. */
   restarts: z.number().int().min(0),
@@ -262,6 +264,8 @@ export const publishedViewSchema = z.object({
     state: z.enum(CLUSTER_HEALTH_STATES),
     voters: z.number().int().min(0),
     healthyVoters: z.number().int().min(0),
+    /** The voters that serve, and are unhealthy only because their files are gone. Absent if there are none. */
+    votersWithoutFiles: z.number().int().min(1).optional(),
     /** The member ID of the leader. */
     leader: z.string().nullable(),
   }),

@@ -7,6 +7,7 @@ import { isInService, isMoving, waitsForRoom } from '../in-service.ts';
 import { whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
 import { handOver, stepDown } from '../members/handover.ts';
+import { runsWithoutFiles, whyUnrestartable } from '../members/lost-files.ts';
 import { hasCaughtUp, isDefragmented, type Membership, memberOf } from '../members/membership.ts';
 import { scanningSeatOf } from '../members/scans.ts';
 import { hasTimedOut as hasBeenAwayTooLong } from '../members/timeouts.ts';
@@ -42,6 +43,8 @@ export function objectionToDisruption(pass: Pass, membership: Membership | null,
 /** Checks the conditions that `--force` cannot override, such as another change being in progress. */
 export function conflictingOperation(pass: Pass, seat: DraftSeat): Objection {
   if (pass.record.epoch.phase !== 'formed') return 'the cluster has not formed yet';
+  const unrestartable = whyUnrestartable(freshStatus(pass, seat));
+  if (unrestartable !== null) return unrestartable;
   const change = changeInProgress(pass);
   if (change !== null) return change;
   if (seat.lost !== null && !isInService(pass, seat))
@@ -66,6 +69,8 @@ export function riskToQuorum(pass: Pass, membership: Membership | null, seat: Dr
     (other) => other.id !== seat.id && (freshStatus(pass, other)?.busy ?? null) !== null,
   );
   if (busy !== undefined) return `${busy.slot} is defragmenting`;
+  const frail = pass.record.seats.find((other) => runsWithoutFiles(pass, other));
+  if (frail !== undefined) return `${frail.slot} has lost files, and must be replaced first`;
   const member = memberOf(membership, seat);
   return member === undefined ? null : objectionToStoppingVoter(membership.set, member.id);
 }
@@ -299,7 +304,7 @@ function objectionNow(
     const isCaughtUp = membership !== null && hasCaughtUp(membership, seat);
     if (!isCaughtUp) return `${seat.slot} has not caught up with the leader`;
   }
-  if (forced) return null;
+  if (forced) return begun ? null : whyUnrestartable(freshStatus(pass, seat));
   // A scan ends by itself, so it delays a disruption but does not refuse one.
   const scanning = scanningSeatOf(pass);
   if (scanning !== undefined && scanning.id !== seat.id && !cannotStart(pass, seat))

@@ -6,6 +6,7 @@ import type { Loss } from '../losses.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf } from '../pass.ts';
 import { hasUnstartedDraft, showsEarlierEpoch } from './drafts.ts';
 import { whyHostFails } from './failing-launches.ts';
+import { whyUnrestartable } from './lost-files.ts';
 import { hasTimedOut } from './timeouts.ts';
 
 /**
@@ -55,6 +56,8 @@ function dataLoss(pass: Pass, seat: DraftSeat): Loss | null {
     if (!isTruncated) return { cause, message };
     return { cause, message: `its log lacks what its member had reported: ${message}`, proof: 'cut' };
   }
+  const unrestartable = whyUnrestartable(status);
+  if (unrestartable !== null) return { cause: 'data', message: unrestartable };
   if (status.phase === 'removed') {
     return {
       cause: 'data',

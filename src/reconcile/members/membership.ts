@@ -16,6 +16,7 @@ import { hasExpired, hasSetup } from '../tls/setups.ts';
 import { type Verdict, verdictOf } from './comparison.ts';
 import { seatsHidingStatus } from './etcd-authentication.ts';
 import { isFailing } from './failing-launches.ts';
+import { runsWithoutFiles } from './lost-files.ts';
 
 /** The seat and latest status of a member that has recently responded to its supervisor. */
 export interface Witness {
@@ -203,8 +204,8 @@ export function memberStatesOf(pass: Pass, membership: Membership | null): Membe
       memberId: member?.id ?? seat.data?.memberId ?? null,
       role: member === undefined ? 'none' : member.isLearner ? 'learner' : 'voter',
       healthy: hiding.includes(seat)
-        ? status?.needsUser?.quorum === true && passesReads(pass, seat)
-        : member?.isLearner === false && healthy.has(member.id),
+        ? status?.needsUser?.quorum === true && passesReads(pass, seat) && !runsWithoutFiles(pass, seat)
+        : member?.isLearner === false && healthy.has(member.id) && !runsWithoutFiles(pass, seat),
       status,
     };
   });
@@ -225,7 +226,16 @@ export function healthOf(
     const { voters } = membership.set;
     const isFullyHealthy = healthyVoters === voters.size && voters.size >= pass.record.size;
     const state = silent.length > 0 ? 'needs-user' : isFullyHealthy ? 'healthy' : 'degraded';
-    return { state, voters: voters.size, healthyVoters, leader };
+    const votersWithoutFiles = pass.record.seats.filter(
+      (seat) => runsWithoutFiles(pass, seat) && isServing(membership, seat),
+    ).length;
+    return {
+      state,
+      voters: voters.size,
+      healthyVoters,
+      ...(votersWithoutFiles > 0 && { votersWithoutFiles }),
+      leader,
+    };
   }
   const known = pass.record.seats.filter(
     ({ data }, at) => data?.started === true && members[at]?.role !== 'learner',

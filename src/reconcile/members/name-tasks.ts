@@ -14,6 +14,7 @@ import {
   wakeWithin,
 } from '../pass.ts';
 import { hidesStatus } from './etcd-authentication.ts';
+import { runsWithoutFiles } from './lost-files.ts';
 import { type Membership, memberOf } from './membership.ts';
 
 /**
@@ -78,7 +79,8 @@ function backoffMs(pass: Pass, seat: DraftSeat): number {
 /** Returns why the member's DNS name must be withdrawn, or `null` if the name can stay. */
 function reasonToStop(pass: Pass, membership: Membership | null, seat: DraftSeat): string | null {
   if (isUninstalling(pass.record)) return 'the service is being uninstalled';
-  if (seat.lost !== null && consequencesOf(seat)?.mayServe === false) return seat.lost.message;
+  if (seat.lost !== null && consequencesOf(seat)?.mayServe === false && !runsWithoutFiles(pass, seat))
+    return seat.lost.message;
   // When scaling down, withdraw the name early so that clients switch to other members before the removal.
   if (seat.lost?.cause === 'surplus') return seat.lost.message;
   if (seat.taskEnd !== null) return `the member's task terminated: ${seat.taskEnd.state}`;

@@ -136,6 +136,7 @@ function hasIntactData(pass: Pass, seat: DraftSeat): boolean {
   if (status === null || identity === null || data === null || !data.started || !identity.started)
     return false;
   if (status.dataProblem !== null || status.phase === 'failed' || status.phase === 'removed') return false;
+  if (status.lostFiles !== undefined) return false;
   if (identity.epoch !== data.epoch || identity.attempt !== data.attempt) return false;
   const { clusterId } = pass.record.epoch;
   if (identity.clusterId !== null && identity.clusterId !== clusterId) return false;
