@@ -17,10 +17,10 @@ import { type SiteOptions, withOwnName, withSiteDefaults } from './site-defaults
 /** The public Universe has revisions 0 to 2 of the package. */
 export const REVISION = 3;
 /**
- * The package's version in the last release, through which older ones upgrade. Revisions 0 to 2 are different
+ * The package's versions in the last releases, through which older ones upgrade. Revisions 0 to 2 are different
  * frameworks, whose clusters cannot be updated in place.
  */
-const RELEASED_VERSIONS = ['0.9.0-3.6.18'];
+const RELEASED_VERSIONS = ['0.9.0-3.6.18', '0.10.0-3.6.18'];
 export const REPOSITORY = 'repo.json';
 export const ICONS = ['icon-small', 'icon-medium', 'icon-large'] as const;
 export const CLI_ZIP = `dcos-etcd-${VERSION}-linux-x86-64.zip`;

@@ -56,8 +56,8 @@ test('the package offers an update from the last release, and none from revision
   expect(json('package.json')).toMatchObject({
     name: 'etcd',
     packagingVersion: '4.0',
-    upgradesFrom: ['0.9.0-3.6.18'],
-    downgradesTo: ['0.9.0-3.6.18'],
+    upgradesFrom: ['0.9.0-3.6.18', '0.10.0-3.6.18'],
+    downgradesTo: ['0.9.0-3.6.18', '0.10.0-3.6.18'],
   });
 });
 
