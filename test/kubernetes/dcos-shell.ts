@@ -49,7 +49,8 @@ export async function openDcosShell(context: TestContext, variant: Variant): Pro
   chmodSync(tmpdir(), 0o755);
   // The node shares its agent with a member.
   const hostnames = [...agentNames(2), NODE_HOST, 'later'];
-  const agents = hostnames.map((hostname) => ({ ...AGENT, hostname, servesFiles: variant === 'open' }));
+  const features = { servesFiles: variant === 'open', switchesUser: variant === 'open' };
+  const agents = hostnames.map((hostname) => ({ ...AGENT, ...features, hostname }));
   const dcos = await startTestDcos(context, agents, { variant, switchesUser: true });
   await dcos.mesos.shutDownAgent(LATER_AGENT);
 

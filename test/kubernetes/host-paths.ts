@@ -35,7 +35,7 @@ export async function expectHiddenFromPods(shell: DcosShell): Promise<void> {
   await type('dcos kubectl wait --for=condition=Ready pod/curious --timeout=4m');
 
   mkdirSync('/etc/etcd-mesos-later');
-  writeFileSync('/etc/etcd-mesos-later/order-key.pem', '');
+  writeFileSync('/etc/etcd-mesos-later/order-key.pem', '', { mode: 0o400 });
   writeFileSync('/etc/later.conf', '');
   await until('a new file in /etc', STEP_MS_MAX, () => inPod('ls /mnt/etc/later.conf'));
   expect(await inPod('ls /mnt/part')).toContain('options.json');

@@ -1,4 +1,4 @@
-import { copyFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { isInPrivateMachine } from '../../scripts/kubernetes/machine.ts';
@@ -11,6 +11,7 @@ import { until } from '../wait.ts';
 import { type DcosShell, LATER_AGENT, openDcosShell } from './dcos-shell.ts';
 import { expectHiddenFromPods } from './host-paths.ts';
 import { runInPrivateMachine, STEP_MS_MAX } from './pod-trial.ts';
+import { descendantsOf, parentOf } from './processes.ts';
 
 const PUBLISH =
   'npm run package -- --assets https://downloads.example/etcd --output www/etcd --kubernetes kubernetes/server/bin --publish';
@@ -42,6 +43,7 @@ test('three commands give a closed, backed-up etcd and a running pod on open sou
   });
   expect(view.endpoints.client.join()).toMatch(/^(https:[^,]+,?){3}$/);
 
+  await expectOwnUser(shell, [0, 1, 2]);
   await expectHiddenFromPods(shell);
   await expectClosedToNeighbour(shell, view);
   await expectNoKeyServed(dcos.mesos, view);
@@ -61,6 +63,7 @@ test('three commands give a closed, backed-up etcd and a running pod on open sou
     const { health, members } = publishedViewSchema.parse(JSON.parse(await type('dcos etcd status --json')));
     return health.state === 'healthy' && members.some(({ hostname }) => hostname === 'later');
   });
+  await expectOwnUser(shell, [LATER_AGENT]);
 });
 
 /** The operator is not root, has no mount, and has a copy of the configuration directory. */
@@ -79,20 +82,45 @@ async function expectUndoByOperator(context: TestContext, { home, archive, type 
   expect(await type('dcos kubectl get configmap flags -o yaml')).toContain('colour: green');
 }
 
+/** The members on these agents run under one ID that no account has, and `nobody` reaches neither keys nor data. */
+async function expectOwnUser({ dcos: { mesos }, type }: DcosShell, agents: readonly number[]): Promise<void> {
+  const members = agents.flatMap((agent) =>
+    mesos.tasks(agent).flatMap(({ taskId, taskPid }) => (/^etcd-\d+__/.test(taskId) ? (taskPid ?? []) : [])),
+  );
+  const etcds = members.flatMap((pid) => descendantsOf(pid, '--peer-key-file'));
+  expect(etcds).toHaveLength(agents.length);
+
+  const ids = new Set([...etcds, ...etcds.map(parentOf)].map((pid) => statSync(`/proc/${pid}/task`).uid));
+  expect(ids.size).toBe(1);
+  await expect(type(`getent passwd ${[...ids].join()}`)).rejects.toMatchObject({ code: 2 });
+
+  const folders = agents.map((agent) => `${mesos.agents[agent]?.directory}/volumes/roles/*/*/{tls,epoch-*}`);
+  const files = (await type(`find ${folders.join(' ')} -type f`)).trim().split('\n');
+  expect(files).toContainEqual(expect.stringMatching(/\/tls\/credentials\.json$/));
+  // The plain key is a file without a name.
+  expect(await listOpenToNeighbour(type, [...files, ...etcds.map((pid) => `/proc/${pid}/fd`)])).toBe('');
+}
+
 /** `nobody` is the user of most services on DC/OS. */
+const AS_NEIGHBOUR = ['setpriv', '--reuid=nobody', '--regid=nogroup', '--clear-groups'];
+
+function listOpenToNeighbour(type: DcosShell['type'], files: readonly string[]): Promise<string> {
+  const list = 'for file; do if [ -r "$file" ] || [ -w "$file" ]; then echo "$file"; fi; done';
+  return type(lineOf([...AS_NEIGHBOUR, 'sh', '-c', list, 'sh', ...files]));
+}
+
 async function expectClosedToNeighbour(
   { dcos, archive, type }: DcosShell,
   view: PublishedView,
 ): Promise<void> {
   const asNeighbour = (...words: readonly string[]): Promise<string> =>
-    type(lineOf(['setpriv', '--reuid=nobody', '--regid=nogroup', '--clear-groups', ...words]));
+    type(lineOf([...AS_NEIGHBOUR, ...words]));
 
   const files = (await type(`find /etc/etcd-mesos-* ~/etcd ${archive} -type f`)).trim().split('\n');
   expect(files).toEqual(
     expect.arrayContaining(['/etc/etcd-mesos-etcd/archive.key', '/etc/etcd-mesos-kubernetes/ca.key']),
   );
-  const listOpen = 'for file; do if [ -r "$file" ] || [ -w "$file" ]; then echo "$file"; fi; done';
-  expect(await asNeighbour('sh', '-c', listOpen, 'sh', ...files)).toBe('');
+  expect(await listOpenToNeighbour(type, files)).toBe('');
 
   const curl = ['curl', '-q', '--silent', '--insecure', '--noproxy', '*', '--max-time', '30'];
   const range = [...curl, '--fail', '--data', '{"key": "AA==", "range_end": "AA=="}'];
