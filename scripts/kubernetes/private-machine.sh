@@ -26,6 +26,7 @@ if [ $$ = 1 ] && [ -n "${PRIVATE_MACHINE_CGROUPS:-}" ]; then
   mkdir -p /run/machine /run/netns
   mount -t tmpfs -o mode=755 tmpfs /run/machine
   mount -t tmpfs -o mode=755 tmpfs /run/netns
+  mount -t tmpfs tmpfs /dev/shm
   # The local Mesos keeps locks with process IDs there, which mean nothing across namespaces.
   export TMPDIR=/run/machine/tmp
   mkdir "$TMPDIR"
