@@ -30,6 +30,12 @@ export const MEMBER_PROBLEMS = {
       'For five minutes, or since the scheduler’s start, a member’s agent has not shown whether it [serves its files](security.md#sandboxes) without a login.',
     remedy: 'Let the schedulers reach the agent’s own port, which is usually 5051.',
   }),
+  'agent-lacks-user': row('warning', 'service', 'Warning', {
+    meaning:
+      'In the last half hour, an agent could not start a task as [the members’ user](security.md#the-members-user).',
+    remedy: sentences`Prepare the agent, or correct ${option('--user')}.`,
+    next: REPAIR,
+  }),
   'artifact-missing': row('warning', 'data', 'Blocked', {
     meaning: 'This scheduler lacks the member’s tarball. A copy on the volume is tried every minute.',
     remedy: 'Copy `artifacts` from the state directory of the scheduler that built it, and restart this one.',

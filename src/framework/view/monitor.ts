@@ -11,6 +11,7 @@ import {
 } from '../../protocol/api/view.ts';
 import { isNameTaskId } from '../../protocol/identifiers.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Seat } from '../../protocol/record/seat.ts';
 import type { Blocked } from '../../reconcile/decision.ts';
 import { needsDownload } from '../../reconcile/members/failing-launches.ts';
 import type { SchedulerConfig } from '../config.ts';
@@ -81,6 +82,7 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
   let endpointView: EndpointView | null = null;
   let last: PreviousPass = null;
   let blocked: readonly Blocked[] = [];
+  let failedSeats: readonly Seat[] = [];
   let foreign: readonly Ownership[] = [];
   let isMasterLost = false;
   let storeProblem: string | null = null;
@@ -130,6 +132,7 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
         ...missingPermissions(counted().mesos.view, match.record),
         ...explainBlocked({ ...pass, foreign }, config, offers.summaries(seen.wallMs)),
       ];
+      failedSeats = [...pass.failures.values()].flatMap(({ seat }) => seat ?? []);
       noteRecord(match.record);
       storeProblem = null;
       busySinceMs = null;
@@ -157,6 +160,7 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
         observation: last?.seen ?? null,
         decision: last?.decision ?? null,
         blocked,
+        failedSeats,
         mesos: mesosStateOf(counts.mesos, record, masterUrl),
         offers: { summaries: offers.summaries(atMs), explanations: offers.explanations(atMs) },
         story: lines,

@@ -5,6 +5,7 @@ import type { EndpointView } from '../../protocol/api/endpoint-view.ts';
 import type { OfferReport } from '../../protocol/api/offer-report.ts';
 import type { ActivityLine, ComparedData, SchedulerCounters } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Seat } from '../../protocol/record/seat.ts';
 import type { Blocked, Decision } from '../../reconcile/decision.ts';
 import type { Observation } from '../../reconcile/observation.ts';
 
@@ -39,6 +40,8 @@ export interface SchedulerSnapshot {
   };
   /** The reasons why pending work cannot proceed. */
   readonly blocked: readonly Blocked[];
+  /** For each agent on which launches have failed lately, the last such seat. */
+  readonly failedSeats?: readonly Seat[];
   readonly mesos: MesosState;
   /** Why recent offers were accepted or declined. */
   readonly offers: OfferReport;

@@ -1,6 +1,8 @@
 import type { Finding } from '../../assessment/problems.ts';
 import { option, sentences } from '../../base/message.ts';
 import { OWN_USER, SHARED_USER } from '../../protocol/member-user.ts';
+import type { Seat, TaskEnd } from '../../protocol/record/seat.ts';
+import { exitStatusIn, TASK_EXIT } from '../../protocol/task-exit.ts';
 import type { ClusterUsers } from '../adoption/cluster-user.ts';
 
 /**
@@ -24,4 +26,25 @@ export function userWarningsOf(
     ? sentences`${risk}; set ${option('--user', OWN_USER)}`
     : `${risk}, until the update has replaced them`;
   return [{ code: 'open-by-default', message }];
+}
+
+/** Names the agents that would fail when a member needs them, as long as no member has started there since. */
+export function unfitAgentsOf(failedSeats: readonly Seat[], { seats }: ClusterUsers): Finding[] {
+  const hasRecovered = (failed: Seat): boolean =>
+    seats.some(
+      ({ agentId, data, launchedAtMs }) =>
+        agentId === failed.agentId && data !== null && launchedAtMs > failed.launchedAtMs,
+    );
+
+  return failedSeats.flatMap((failed) => {
+    const { hostname, taskEnd } = failed;
+    if (taskEnd === null || !lacksUser(taskEnd) || hasRecovered(failed)) return [];
+
+    return { code: 'agent-lacks-user', message: `${hostname} cannot take a member: ${taskEnd.message}` };
+  });
+}
+
+/** Mesos gives a missing user no reason of its own. */
+function lacksUser({ message }: TaskEnd): boolean {
+  return exitStatusIn(message) === TASK_EXIT.noOwnUser || message.includes('No such user');
 }

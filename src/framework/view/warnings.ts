@@ -24,6 +24,7 @@ import { moveWarningsOf } from './published-move.ts';
 import { recoveryWarningsOf } from './published-recovery.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 import { tlsWarningsOf } from './tls-warnings.ts';
+import { unfitAgentsOf } from './user-warnings.ts';
 
 /** Returns warnings about conditions that could lead to a failure. */
 export function warningsOf(
@@ -36,6 +37,7 @@ export function warningsOf(
     ...stallWarnings(snapshot),
     ...(record === null ? [] : recoveryWarningsOf(record, snapshot.atMs)),
     ...(record === null ? [] : [...concentrationsOf(record), ...unusedImagesOf(record)]),
+    ...(record === null ? [] : unfitAgentsOf(snapshot.failedSeats ?? [], record)),
     ...moveWarningsOf(snapshot),
     ...loopbackWarningsOf(members, urls),
     ...openFilesWarningsOf(snapshot),

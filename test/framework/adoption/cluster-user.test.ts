@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { withDefaultUser, withUser } from '../../../src/framework/adoption/cluster-user.ts';
-import { userWarningsOf } from '../../../src/framework/view/user-warnings.ts';
+import { unfitAgentsOf, userWarningsOf } from '../../../src/framework/view/user-warnings.ts';
 import { ownIdOf } from '../../../src/protocol/member-user.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import { parseRecord, serializeRecord } from '../../../src/protocol/record/stored-record.ts';
@@ -56,4 +56,17 @@ test.for([
   const cluster = withUser(record({ firstUser, seats: [seat()] }), option);
 
   expect(userWarningsOf(cluster, option).map(({ message }) => String(message))[0]).toBe(warning);
+});
+
+test.for([
+  ['Command exited with status 16', 1],
+  ["Failed to create executor directory '/a': Failed to chown directory to 'etcd': No such user 'etcd'", 1],
+  ['Command exited with status 4', 0],
+] as const)('an agent is named after "%s" %i times, until a member has started there', ([message, count]) => {
+  const end = { standing: 'ended', state: 'TASK_FAILED', source: '', reason: '', atMs: 1 } as const;
+  const failed = seat({ taskEnd: { ...end, message }, data: null, launchedAtMs: 1 });
+  const data = { epoch: 1, attempt: 1, started: true, memberId: null, floor: null };
+
+  expect(unfitAgentsOf([failed], { seats: [failed] })).toHaveLength(count);
+  expect(unfitAgentsOf([failed], { seats: [seat({ data, launchedAtMs: 2 })] })).toEqual([]);
 });
