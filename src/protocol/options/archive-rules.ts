@@ -2,11 +2,11 @@ import { type Message, optionName, sentences } from '../../base/message.ts';
 import { PLACE_OPTIONS, type PlacePrefix, prefixed } from '../stores/place-options.ts';
 import { STORE_KINDS, schemeOf } from '../stores/store-kinds.ts';
 import { ARCHIVE_OPTIONS, type ArchiveOptionKey, DEFAULT_KEEP } from './archive-options.ts';
-import { NONE } from './declined.ts';
+import { type Declined, NONE } from './declined.ts';
 import type { Rule } from './option-reading.ts';
 import type { GivenOptions } from './options.ts';
 
-type GivenPlaces = Partial<GivenOptions> & Pick<GivenOptions, PlacePrefix>;
+type GivenPlaces = Partial<GivenOptions & Declined> & Pick<GivenOptions, PlacePrefix>;
 
 const KEYS = Object.keys(ARCHIVE_OPTIONS) as readonly ArchiveOptionKey[];
 /** The defaults that only a new archive gets. */
@@ -39,20 +39,10 @@ export function archiveRules(given: GivenOptions): readonly Rule[] {
 
 export function placeRules(given: GivenPlaces): readonly Rule[] {
   const { archive, archiveCopy } = given;
-  if (archive === null)
-    return KEYS.map((key) =>
-      unused(
-        given,
-        key,
-        sentences`${optionName('--archive')} is not`,
-        sentences`Set ${optionName('--archive')}, or remove this option.`,
-      ),
-    );
-  const ofCopy = KEYS.filter((key) => key.startsWith('archiveCopy'));
+  if (archive === null) return absentPlaceRules(given, 'archive');
+
   const copyRules =
-    archiveCopy === null
-      ? ofCopy.map((key) => unused(given, key, sentences`${optionName('--archive-copy')} is not`, COPY_HINT))
-      : otherKindRules(given, 'archiveCopy');
+    archiveCopy === null ? absentPlaceRules(given, 'archiveCopy') : otherKindRules(given, 'archiveCopy');
   if (copyRules.some(([isBroken]) => isBroken)) return copyRules;
   const scheme = schemeOf(archive);
   const kind = scheme && STORE_KINDS[scheme];
@@ -71,6 +61,18 @@ export function placeRules(given: GivenPlaces): readonly Rule[] {
       'Remove this option to use the default of 1s, or set an interval above 0.',
     ],
   ];
+}
+
+function absentPlaceRules(given: GivenPlaces, place: PlacePrefix): readonly Rule[] {
+  const flag = `--${ARCHIVE_OPTIONS[place].name}`;
+  const isNone = given.declined?.includes(place) === true;
+  const why = sentences`${optionName(flag)} is ${isNone ? NONE : 'not'}`;
+  const hint = isNone
+    ? 'Remove this option.'
+    : sentences`Set ${optionName(flag)}. To do without that location, set it to ${NONE}, and remove this option.`;
+
+  const keys = KEYS.filter((key) => place === 'archive' || key.startsWith(place));
+  return keys.map((key) => unused(given, key, why, hint));
 }
 
 function otherKindRules(given: GivenPlaces, place: PlacePrefix): readonly Rule[] {

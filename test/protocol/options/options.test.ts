@@ -873,6 +873,7 @@ describe('rules between options', () => {
     ],
     ['--archive-keep-fulls', [...MASTER, '--archive-keep-fulls=3'], 'but --archive is not'],
     ['--archive-key-file', [...MASTER, '--archive-key-file=k'], 'but --archive is not'],
+    ['--archive-key-file', [...MASTER, '--archive=none', '--archive-key-file=k'], 'but --archive is none'],
     [
       '--archive-s3-endpoint',
       [...MASTER, ...IN_DIRECTORY, '--archive-s3-endpoint=http://x'],
