@@ -50,7 +50,7 @@ export async function takeOver(input: TakeOverInput, signal: AbortSignal): Promi
   if (start === null) return 'uninstalled';
   const { text, reason, firstUser } = start;
   const { config, ports, keeper, firstStartCheck, monitor } = input;
-  const record = withUser({ ...start.record, firstUser }, config.spec.user);
+  const record = withUser({ ...withDefaultUser(start.record), firstUser }, config.spec.user);
   await keeper.keep(withOptions(record, config.uninstall, ports.clock.wallMs()));
   // A note that outlived this start would make a later loss of the record look like an uninstall.
   if (!isUninstalling(keeper.current)) await input.uninstallMemory.forget();
@@ -90,7 +90,7 @@ async function startOf(input: TakeOverInput, signal: AbortSignal): Promise<Start
         : first.record;
     const record = await withInitialSnapshot(adopting, input, signal);
     const firstUser = await refuseFrozen(record, true, { config, store: ports.store, log });
-    return { ...first, record: withDefaultUser(record), firstUser, reason: 'no cluster record is stored' };
+    return { ...first, record, firstUser, reason: 'no cluster record is stored' };
   }
   const firstUser = await refuseFrozen(stored, false, { config, store: ports.store, log });
   const instead = await checkStored(input, stored, signal);

@@ -128,7 +128,7 @@ describe.skipIf(lacks('openssl'))('with the DC/OS package manager', () => {
 
   test.for([
     [{ etcd: { quota_backend_bytes: 2 ** 33 } }, /node\.disk/],
-    [{ service: { role: 'other' } }, /service\.role cannot be changed from etcd-role to other/],
+    [{ service: { role: 'other' } }, /service\.role cannot be changed from team__etcd-role to other/],
     [{ scheduler: { zk: 'zk://zk.example/other' } }, /scheduler\.zk cannot be changed/],
   ] as const)(
     '%j would end the scheduler, and is sent only with --no-check',
@@ -167,7 +167,7 @@ describe.skipIf(lacks('openssl'))('with the DC/OS package manager', () => {
     stored = merge(INSTALLED, { service: { role: 'other' } });
     view = null;
     app = { tasks: [], lastTaskFailure: { taskId: 'etcd.1', message: 'Command exited with status 10' } };
-    const file = optionsFile(context, '{"service": {"role": "etcd-role"}}');
+    const file = optionsFile(context, '{"service": {"role": "team__etcd-role"}}');
     expect(await dcosEtcd('update', 'start', file)).toMatchObject({
       code: 0,
       stderr: expect.stringContaining('was not checked, because Marathon shows that the scheduler fails'),

@@ -61,7 +61,9 @@ test('the only member gets the user too, and keeps it without the option', async
   try {
     const hasBegun = (): boolean => {
       world.forceUpdate();
-      return world.record()?.seats.some(({ user }) => user === 'own') === true;
+      return (
+        world.record()?.seats.some(({ user, data }) => user === 'own' && data?.started === true) === true
+      );
     };
     await world.runUntil('the move has begun', hasBegun, WITHIN_MS);
 

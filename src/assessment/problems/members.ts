@@ -34,7 +34,7 @@ export const MEMBER_PROBLEMS = {
     meaning:
       'In the last half hour, an agent could not start a task as [the members’ user](security.md#the-members-user).',
     remedy: sentences`Prepare the agent, or correct ${option('--user')}.`,
-    next: REPAIR,
+    next: { advice: 'To see the members:', command: 'pod status' },
   }),
   'artifact-missing': row('warning', 'data', 'Blocked', {
     meaning: 'This scheduler lacks the member’s tarball. A copy on the volume is tried every minute.',

@@ -1,14 +1,16 @@
 import { OWN_USER } from '../../protocol/member-user.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { BY_BOOTSTRAP_RESTORE } from '../../reconcile/recovery/new-recovery.ts';
 
 export type ClusterUsers = Readonly<Pick<ClusterRecord, 'firstUser' | 'user'>> & {
   readonly seats: readonly ClusterRecord['seats'][number][];
 };
 
-/** A cluster whose members are yet to be placed gets its own ID, unless the option names a user. */
+/** A new or restored cluster whose members have no data yet gets its own ID, unless the option names a user. */
 export function withDefaultUser(record: ClusterRecord): ClusterRecord {
-  const isEmpty = record.epoch.phase !== 'adopting' && record.seats.length === 0;
-  return isEmpty ? { ...record, user: OWN_USER } : record;
+  const isNew = record.epoch.phase === 'preparing' || record.recovery?.by === BY_BOOTSTRAP_RESTORE;
+  const isEmpty = record.seats.every(({ data }) => data === null);
+  return isNew && isEmpty ? { ...record, user: OWN_USER } : record;
 }
 
 /** Notes which user the next seats get. Without the option, the cluster keeps its user (rule D2). */
@@ -19,11 +21,18 @@ export function withUser<Cluster extends ClusterUsers>(
   // No change begins before the present user is known (rule E7).
   if (cluster.firstUser === undefined) return cluster;
 
-  const named = cluster.seats.flatMap(({ user, lost }) => (lost === null ? (user ?? []) : []));
-  const wanted = option ?? cluster.user ?? named.at(-1);
+  const wanted = option ?? keptUserOf(cluster);
 
   // Release 0.10 can read the record as long as it names no user.
-  const isImplied = wanted === cluster.firstUser && !named.includes(wanted);
-  const user = isImplied ? undefined : wanted;
+  const isNamed = cluster.seats.some(({ user, lost }) => lost === null && user === wanted);
+  const user = wanted === cluster.firstUser && !isNamed ? undefined : wanted;
   return user === cluster.user ? cluster : { ...cluster, user };
+}
+
+/** A user that no member has reached may be the mistake that the removal of the option takes back. */
+function keptUserOf({ user, seats }: ClusterUsers): string | undefined {
+  const reached = seats.filter(({ data }) => data?.started === true).map((seat) => seat.user);
+  if (reached.length === 0) return user ?? seats.findLast((seat) => seat.user !== undefined)?.user;
+
+  return reached.includes(user) ? user : reached.at(-1);
 }

@@ -1,5 +1,6 @@
 import { joinMessages, messageFields, readMessage } from '../../base/message.ts';
 import type { OfferSummary } from '../../protocol/api/offer-report.ts';
+import { NO_SUCH_USER } from '../../protocol/delivered-keys.ts';
 import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { withoutCredentials } from '../../protocol/uri-credentials.ts';
@@ -26,6 +27,8 @@ export interface BlockedInput extends Pick<Unplaced, 'capacity' | 'failures'> {
   readonly foreign: readonly Ownership[];
 }
 
+const CREATE_USER = '. Create that user on the agent, or correct the option user';
+
 /**
  * Lists the reasons why the scheduler is blocked. The list starts from the reconciler's reasons, and adds unsuitable
  * offers, failed orders and other clusters' reservations.
@@ -36,7 +39,8 @@ export function explainBlocked(
   summaries: readonly OfferSummary[],
 ): readonly Blocked[] {
   const wanted = new Set(decision.wants.flatMap((want) => (want.kind === 'seat' ? [want.slot] : [])));
-  const causeOf = (seat: Seat | undefined): string => failedDownloadOf(seat, config);
+  const causeOf = (seat: Seat | undefined): string =>
+    NO_SUCH_USER.test(seat?.taskEnd?.message ?? '') ? CREATE_USER : failedDownloadOf(seat, config);
   const byCore = decision.blocked
     .filter(({ code, slot }) => code !== 'waits-for-offers' || slot === null || !wanted.has(slot))
     .map((one) => {

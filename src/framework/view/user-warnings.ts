@@ -1,8 +1,8 @@
 import type { Finding } from '../../assessment/problems.ts';
 import { option, sentences } from '../../base/message.ts';
 import { OWN_USER, SHARED_USER } from '../../protocol/member-user.ts';
-import type { Seat, TaskEnd } from '../../protocol/record/seat.ts';
-import { exitStatusIn, TASK_EXIT } from '../../protocol/task-exit.ts';
+import type { Seat } from '../../protocol/record/seat.ts';
+import { lacksUser } from '../../reconcile/members/failing-launches.ts';
 import type { ClusterUsers } from '../adoption/cluster-user.ts';
 
 /**
@@ -42,9 +42,4 @@ export function unfitAgentsOf(failedSeats: readonly Seat[], { seats }: ClusterUs
 
     return { code: 'agent-lacks-user', message: `${hostname} cannot take a member: ${taskEnd.message}` };
   });
-}
-
-/** Mesos gives a missing user no reason of its own. */
-function lacksUser({ message }: TaskEnd): boolean {
-  return exitStatusIn(message) === TASK_EXIT.noOwnUser || message.includes('No such user');
 }

@@ -11,8 +11,8 @@ export async function giveToUser({ spec, sandbox }: PreparedTask): Promise<Prepa
   if (user === undefined) return undefined;
 
   const lookUp = promisify(execFile)('getent', ['passwd', user], { timeout: LOOK_UP_MS_MAX });
-  const { stdout } = await lookUp.catch((cause: unknown) => {
-    throw new Error(`Failed to chown directory to '${user}': No such user '${user}'`, { cause });
+  const { stdout } = await lookUp.catch(() => {
+    throw new Error(`Failed to chown directory to '${user}': No such user '${user}'`);
   });
   const [, , uid, gid] = stdout.split(':');
   const owner = { uid: Number(uid), gid: Number(gid) };

@@ -1,4 +1,5 @@
 import { isSameArtifact } from '../../protocol/artifact-pin.ts';
+import { NO_SUCH_USER } from '../../protocol/delivered-keys.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { TaskEnd } from '../../protocol/record/seat.ts';
 import { exitStatusIn, TASK_EXIT } from '../../protocol/task-exit.ts';
@@ -102,8 +103,14 @@ export function needsDownload({ message }: TaskEnd): boolean {
 }
 
 /** Whether Mesos failed to fetch the task's image or tarball, or took too long to do so. */
-export function isFailedDownload({ reason }: TaskEnd): boolean {
-  return reason === 'REASON_CONTAINER_LAUNCH_FAILED' || reason === 'REASON_EXECUTOR_REGISTRATION_TIMEOUT';
+export function isFailedDownload(end: TaskEnd): boolean {
+  const reasons = ['REASON_CONTAINER_LAUNCH_FAILED', 'REASON_EXECUTOR_REGISTRATION_TIMEOUT'];
+  return reasons.includes(end.reason) && !lacksUser(end);
+}
+
+/** Whether the task could not run as its user. Mesos has no reason of its own for a missing one. */
+export function lacksUser({ message }: TaskEnd): boolean {
+  return exitStatusIn(message) === TASK_EXIT.noOwnUser || NO_SUCH_USER.test(message);
 }
 
 /** Whether the task got no usable image or tarball: the download failed, or had the wrong checksum. */

@@ -6,6 +6,7 @@ import {
   isDeniedLaunch,
   isFailedDownload,
   isPortConflict,
+  lacksUser,
   needsDownload,
   QUICK_END_MS,
 } from '../members/failing-launches.ts';
@@ -77,7 +78,9 @@ export function pinnedAfterFailure(spec: Spec, wanted: Pinned, failed: Seat | un
 
 function mayBeDueToArtifact(end: TaskEnd): boolean {
   const hasFailed = end.state === 'TASK_FAILED' || end.state === 'TASK_ERROR';
-  return hasFailed && !isDeniedLaunch(end) && !needsDownload(end) && !isPortConflict(end.message);
+  const isExplained =
+    isDeniedLaunch(end) || lacksUser(end) || needsDownload(end) || isPortConflict(end.message);
+  return hasFailed && !isExplained;
 }
 
 /**

@@ -6,8 +6,9 @@ import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.
 import { parseRecord, serializeRecord } from '../../../src/protocol/record/stored-record.ts';
 import { record, seat } from '../fixtures.ts';
 
-const OF_NOBODY = record({ firstUser: 'nobody', seats: [seat()] });
-const MOVED = record({ firstUser: 'nobody', user: 'own', seats: [seat({ user: 'own' })] });
+const data = { epoch: 1, attempt: 1, started: true, memberId: null, floor: null };
+const OF_NOBODY = record({ firstUser: 'nobody', seats: [seat({ data })] });
+const MOVED = record({ firstUser: 'nobody', user: 'own', seats: [seat({ user: 'own', data })] });
 
 const schemaOf = (stored: ClusterRecord): unknown =>
   JSON.parse(Buffer.from(serializeRecord(stored)).toString()).schemaVersion;
@@ -19,6 +20,8 @@ test.for([
   ['a cluster with the same option', OF_NOBODY, 'nobody', undefined, 10],
   ['a cluster with another option', OF_NOBODY, 'own', 'own', 12],
   ['a change that is taken back in time', { ...OF_NOBODY, user: 'own' }, 'nobody', undefined, 10],
+  ['a change whose option is removed in time', { ...OF_NOBODY, user: 'onw' }, undefined, undefined, 10],
+  ['a change from own whose option is removed in time', { ...MOVED, user: 'onw' }, undefined, 'own', 12],
   ['a change that is taken back later', MOVED, 'nobody', undefined, 12],
   ['a moved cluster without the option', MOVED, undefined, 'own', 12],
   ['an adopted cluster', { ...MOVED, user: undefined }, undefined, 'own', 12],
@@ -65,7 +68,6 @@ test.for([
 ] as const)('an agent is named after "%s" %i times, until a member has started there', ([message, count]) => {
   const end = { standing: 'ended', state: 'TASK_FAILED', source: '', reason: '', atMs: 1 } as const;
   const failed = seat({ taskEnd: { ...end, message }, data: null, launchedAtMs: 1 });
-  const data = { epoch: 1, attempt: 1, started: true, memberId: null, floor: null };
 
   expect(unfitAgentsOf([failed], { seats: [failed] })).toHaveLength(count);
   expect(unfitAgentsOf([failed], { seats: [seat({ data, launchedAtMs: 2 })] })).toEqual([]);

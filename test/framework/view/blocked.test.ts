@@ -42,6 +42,18 @@ test('a failed download is not called a lack of resources, and its address is na
   expect(explain([failed('REASON_CONTAINER_LAUNCH_FAILED')], [backsOff])[0]?.message).toMatch(DOWNLOAD);
 });
 
+test('a missing user is not called a failed download', () => {
+  const end = {
+    state: 'TASK_FAILED',
+    reason: 'REASON_CONTAINER_LAUNCH_FAILED',
+    message: "No such user 'onw'",
+  };
+
+  expect(explain([], [], seat({ taskEnd: end as Seat['taskEnd'] }))[0]?.message).toMatch(
+    /in 9 s\. Create that user on the agent, or correct the option user$/,
+  );
+});
+
 test('another failure does not blame the download', () => {
   expect(explain([], [], failed('REASON_COMMAND_EXECUTOR_FAILED'))[0]?.message).toBe(
     'the task terminated 3 times; that agent is tried again in 9 s',
