@@ -100,7 +100,7 @@ export const SCHEDULER_PROBLEMS = {
   'open-by-default': row('warning', 'data', 'Warning', {
     meaning:
       'The cluster or its archive is open in a way that [a new one must choose](security.md#what-a-new-cluster-needs), and no option says so.',
-    remedy: 'Close it, or type the unsafe choice, as docs/security.md#what-a-new-cluster-needs lists them.',
+    remedy: 'Close it as the message says. See docs/security.md.',
     next: { advice: 'To see the backups:', command: 'backup status' },
   }),
   'start-option-left': row('warning', 'service', 'Warning', {

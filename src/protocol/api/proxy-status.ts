@@ -114,6 +114,7 @@ export function adviceForLockout(user: string): readonly string[] {
   const name = quote(user);
   return [
     'As etcd’s root, create the user if it is missing, and give it a role. Kubernetes needs the role root.',
+    'For a certificate of root, see docs/authentication.md#etcd.',
     `  etcdctl user add ${name} --no-password`,
     `  etcdctl user grant-role ${name} ROLE`,
   ];
