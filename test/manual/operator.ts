@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { tmpdir, userInfo } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { PROGRAM } from '../built-program.ts';
@@ -34,6 +34,8 @@ export async function startOperator(): Promise<Operator> {
     PATH: [join(directory, 'bin'), dirname(process.execPath), process.env['PATH']].join(':'),
     HOME: directory,
     ETCD_MESOS_ARTIFACT: 'checkout',
+    // No other user can enter the folder, and the checkout may be closed too.
+    ETCD_MESOS_USER: userInfo().username,
     ETCD_MESOS_LISTEN: '127.0.0.1',
     ETCD_MESOS_PORT: String(port),
     ETCD_MESOS_STATE_DIR: join(directory, 'etcd-mesos/etcd'),
