@@ -90,6 +90,21 @@ test('a client waits through a hold that is longer than its usual patience, and 
   expect(await answer).toBe('new');
 });
 
+test('a proxy that has met the idle supervisors before its first view serves the old cluster', async (context) => {
+  const { clock, table, offerOld, hear, ask } = await world(context);
+  table.offerAddresses('master', [viewMember('a')]);
+  table.noteSourcesTried();
+  const report = reportOf('a', { epoch: 1, clusterId: null, health: 'down' });
+  for (const member of table.routing().members) table.noteCheck(member, { report }, clock.monotonicMs());
+  expect(table.routing().followed).toMatchObject({ epoch: 1, clusterId: null });
+
+  offerOld(null);
+  expect(table.routing().followed).toMatchObject({ epoch: 0 });
+
+  hear('quorum');
+  expect(await ask()).toBe('old');
+});
+
 test('a hold ends without the scheduler, but a fenced cluster gets no client', async (context) => {
   const { clock, table, offerOld, hear, ask } = await world(context);
   offerOld(HOLD);

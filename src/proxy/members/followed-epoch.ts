@@ -36,6 +36,12 @@ export function withView(followed: FollowedEpoch | null, view: EndpointView): Fo
   return { cluster, epoch, clusterId, revision: 0n };
 }
 
+/** A move's supervisors report the first epoch long before it begins, and only a view tells that it has not. */
+export function withFirstView(followed: FollowedEpoch | null, view: EndpointView): FollowedEpoch {
+  const isPresumed = followed?.epoch === 1 && followed.clusterId === null;
+  return withView(isPresumed ? null : followed, view);
+}
+
 export const RESET_HINT =
   'if the cluster was restored from an old backup, stop the proxy, delete its saved view in --data-dir and start it again';
 

@@ -21,6 +21,7 @@ import {
   isPassedOver,
   isSameCluster,
   RESET_HINT,
+  withFirstView,
   withReports,
   withView,
 } from './followed-epoch.ts';
@@ -231,7 +232,7 @@ export class MemberTable {
     this.#known = { ...this.#known, view, master: [], dns: [] };
     this.#ignored = null;
     this.#isOpen = true;
-    this.#follow(withView(this.#followed, view));
+    this.#follow((before === null ? withFirstView : withView)(this.#followed, view));
     this.#noteHold();
   }
 
