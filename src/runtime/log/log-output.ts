@@ -49,10 +49,12 @@ function fileWriter(fd: number): WriteText {
   };
 }
 
+const ignoreError = (): void => undefined;
+
 function streamWriter(fd: 1 | 2): WriteText {
   const stream = fd === 1 ? process.stdout : process.stderr;
   // An unhandled `error` event would crash the process. Errors are handled in the write callback instead.
-  stream.on('error', () => undefined);
+  if (!stream.listeners('error').includes(ignoreError)) stream.on('error', ignoreError);
   return (text, onLost) => {
     if (stream.writableLength > BUFFER_BYTES_MAX) {
       onLost('the pipe is full');
