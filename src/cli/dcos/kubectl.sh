@@ -9,12 +9,14 @@ export KUBECONFIG="${DCOS_KUBECTL_KUBECONFIG:-${HOME-}/.kube/etcd-mesos/admin.ya
 
 # These commands need no cluster.
 case ${1-help} in help | options | completion | config | kustomize | plugin) exec "$lib/kubectl" "$@" ;; esac
-kubeconfig=$KUBECONFIG has_server=
+kubeconfig=$KUBECONFIG has_server= previous=
 for word; do
+  [ "$previous" != --kubeconfig ] || word=--kubeconfig=$word
+  previous=$word
   case $word in
   --) break ;;
   -h | --help | --client | --client=true) exec "$lib/kubectl" "$@" ;;
-  --kubeconfig | --kubeconfig=*) kubeconfig= ;;
+  --kubeconfig=*) KUBECONFIG=${word#*=} kubeconfig= ;;
   -s | -s=* | --server | --server=*) has_server=yes ;;
   esac
 done

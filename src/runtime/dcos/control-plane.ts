@@ -1,12 +1,7 @@
-import { hash } from 'node:crypto';
-import { mkdir, readFile } from 'node:fs/promises';
-import { homedir } from 'node:os';
-import path from 'node:path';
-import { jsonOf } from '../../base/body.ts';
+import { isDeepStrictEqual } from 'node:util';
+import * as z from 'zod';
 import { describeError, hasCode } from '../../base/errors.ts';
 import { quote } from '../../base/shell-quote.ts';
-import { replaceFile } from '../../member/durable-file.ts';
-import type { DcosCluster } from '../http/admin-router.ts';
 import {
   appIdOf,
   deadHostAdvice,
@@ -14,66 +9,102 @@ import {
   isRunning,
   MarathonError,
   type MarathonTask,
-  probe,
   tasksOf,
-  tasksSchema,
 } from '../http/marathon.ts';
+import { chooseControlPlane, hasProxy } from './control-plane-probe.ts';
+import { recall, remember } from './kubectl-cache.ts';
+import type { KubectlCall } from './kubectl-call.ts';
 
-type Warn = (notice: string) => void;
+/* Finds a living kube-apiserver. Marathon may list a dead one as healthy for minutes, or be on the dead host itself. */
 
-/** Returns the URL of kube-apiserver, which has the first port of the Marathon app. Prefers a copy that is ready. */
-export async function findControlPlane(cluster: DcosCluster, app: string, warn: Warn): Promise<string> {
-  const tasks = await runningTasks(cluster, app, warn);
-  const [first] = tasks;
+export interface ControlPlane {
+  readonly url: string;
+  readonly state: 'ready' | 'unready' | 'absent';
+  /** The app's tasks, or `null` if Marathon has not answered. */
+  readonly tasks: readonly MarathonTask[] | null;
+  readonly notice: string | null;
+}
+
+/** How long Marathon has to answer before the last known addresses are tried too. */
+const MARATHON_HEAD_START_MS = 1_000;
+const TOPIC = 'control-planes';
+
+const knownSchema = z.object({
+  identity: z.string(),
+  urls: z.array(
+    z
+      .string()
+      .regex(/^https:\/\/[\w.-]+:\d+$/)
+      .pipe(z.url()),
+  ),
+});
+
+export async function findControlPlane(call: KubectlCall): Promise<ControlPlane> {
+  const listing = tasksOf(call.cluster, call.app);
+  const listed = listing.then((tasks) => findListed(call, tasks));
+  const known = findKnown(call, listing);
+
+  // Marathon's failure counts only once the known addresses have failed too.
+  return await Promise.race([
+    listed.catch(async () => (await known) ?? listed),
+    known.then((plane) => plane ?? listed),
+  ]);
+}
+
+async function findListed(call: KubectlCall, tasks: readonly MarathonTask[]): Promise<ControlPlane> {
+  const running = tasks.filter(isRunning);
+  const [first] = running;
   if (first === undefined) {
-    throw new MarathonError('no-task', `Marathon has no running task of ${app}`, {
-      hint: `The control plane may still be starting. Try again in a minute, or run dcos marathon debug details ${appIdOf(app)}.`,
+    throw new MarathonError('no-task', `Marathon has no running task of ${call.app}`, {
+      hint: `The control plane may still be starting. Try again in a minute, or run dcos marathon debug details ${appIdOf(call.app)}.`,
     });
   }
-  // kubectl would use the proxy, but the probe does not.
-  if (tasks.length === 1 && (process.env['HTTPS_PROXY'] || process.env['https_proxy'])) return urlOf(first);
-  const unready: string[] = [];
-  const whenReady = async (url: string): Promise<string> => {
-    const status = await probe(`${url}/readyz`);
-    // Without anonymous access, kube-apiserver answers 401.
-    if (status !== null && status < 500) return url;
-    if (status !== null) unready.push(url);
-    throw new Error(`${url} is not ready`);
-  };
-  return await Promise.any(tasks.map(urlOf).map(whenReady)).catch(async () => {
-    if (unready[0] !== undefined) return unready[0];
-    const isSilent = await Promise.all(tasks.map(isHostSilent));
-    const silent = tasks.filter((_, at) => isSilent[at]);
-    const advice =
-      silent.length > 0
-        ? deadHostAdvice(silent)
-        : `For its log, run: dcos task log ${quote(first.id)} stderr`;
-    warn(`No control plane answers. It may still be starting.\n${advice}`);
-    return urlOf(first);
-  });
+
+  const reply = await chooseControlPlane(call, running.map(urlOf));
+  if (reply === null) return await explainAbsence(first, tasks);
+
+  // A task that is still staging may be the survivor by the next call.
+  const urls = tasks.filter(({ ports }) => ports.length > 0).map(urlOf);
+  const known: z.infer<typeof knownSchema> = { identity: reply.identity, urls: urls.toSorted() };
+  if (!isDeepStrictEqual(known, await recall(call, TOPIC))) await remember(call, TOPIC, known);
+
+  return { url: reply.url, state: reply.isReady ? 'ready' : 'unready', tasks, notice: null };
 }
 
+/** Tasks outlive Marathon. But another Kubernetes may have an old address by now, so the identity must match. */
+async function findKnown(call: KubectlCall, listing: Promise<unknown>): Promise<ControlPlane | null> {
+  const isMarathonAway = await Promise.race([
+    listing.then(() => false, isOutage),
+    call.clock.sleep(MARATHON_HEAD_START_MS).then(() => true),
+  ]);
+  if (!isMarathonAway) return null;
+
+  const { data: known } = knownSchema.safeParse(await recall(call, TOPIC));
+  const reply = known === undefined ? null : await chooseControlPlane(call, known.urls, known.identity);
+  if (reply === null) return null;
+
+  // A Marathon that is merely slow is not worth a line.
+  const notice = await Promise.race([listing, Promise.resolve()]).then(
+    () => null,
+    (error: unknown) => `using the last known address: ${describeError(error)}`,
+  );
+  return { url: reply.url, state: reply.isReady ? 'ready' : 'unready', tasks: null, notice };
+}
+
+/** The Admin Router also answers 404 for a service that it cannot find. */
+const isOutage = (error: unknown): boolean => hasCode(error, 'unreachable', 'unexpected-response', 'no-app');
+
+async function explainAbsence(first: MarathonTask, tasks: readonly MarathonTask[]): Promise<ControlPlane> {
+  const running = tasks.filter(isRunning);
+  const isSilent = hasProxy() ? [] : await Promise.all(running.map(isHostSilent));
+  const silent = running.filter((_, at) => isSilent[at]);
+  const task = running.find((one) => !silent.includes(one)) ?? first;
+
+  const advice =
+    silent.length > 0 ? deadHostAdvice(silent) : `For its log, run: dcos task log ${quote(task.id)} stderr`;
+  const notice = `No control plane answers. It may still be starting.\n${advice}`;
+  return { url: urlOf(task), state: 'absent', tasks, notice };
+}
+
+/** kube-apiserver has the first port of the app. */
 const urlOf = ({ host, ports }: MarathonTask): string => `https://${host}:${ports[0]}`;
-
-/** Tasks outlive Marathon, so its last answer is kept. An old address is harmless: kubectl verifies the certificate. */
-async function runningTasks(cluster: DcosCluster, app: string, warn: Warn): Promise<readonly MarathonTask[]> {
-  const file = path.join(homedir(), '.kube/cache/etcd-mesos', hash('sha256', `${cluster.url} ${app}`));
-  const saved = await readFile(file, 'utf8').catch(() => '');
-  try {
-    const tasks = (await tasksOf(cluster, app)).filter(isRunning);
-    const text = JSON.stringify({ tasks });
-    // The command must also work with a read-only home.
-    if (tasks.length > 0 && text !== saved) await save(file, text).catch(() => undefined);
-    return tasks;
-  } catch (error) {
-    const { data: last } = tasksSchema.safeParse(jsonOf(saved));
-    if (last === undefined || !hasCode(error, 'unreachable', 'unexpected-response')) throw error;
-    warn(`using the last known address: ${describeError(error)}`);
-    return last.tasks;
-  }
-}
-
-async function save(file: string, text: string): Promise<void> {
-  await mkdir(path.dirname(file), { recursive: true });
-  await replaceFile(file, text);
-}

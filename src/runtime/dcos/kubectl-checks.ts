@@ -1,10 +1,8 @@
-import { execFile } from 'node:child_process';
 import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
 import { CodedError, hasCode } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { undeliveredAdviceFor } from '../../protocol/delivered-keys.ts';
-import type { DcosCluster } from '../http/admin-router.ts';
 import { ask } from '../http/marathon.ts';
 import {
   currentFailureOf,
@@ -13,27 +11,24 @@ import {
   shownAppSchema,
 } from '../kubernetes/first-node-app.ts';
 import { explainMissingNode, logCommandOf } from '../kubernetes/node-notice.ts';
-import { findControlPlane } from './control-plane.ts';
+import { type ControlPlane, findControlPlane } from './control-plane.ts';
+import { getRaw, type KubectlCall } from './kubectl-call.ts';
 
 /* What `dcos kubectl` does before the user's command, so that it can follow the install at once. */
 
 /** For this long after its install or update, a control plane that has not failed is waited for. */
 const START_MS_MAX = 300_000;
 const PAUSE_MS = 2_000;
-const KUBECTL_MS_MAX = 10_000;
-
-export interface KubectlCall {
-  readonly cluster: DcosCluster;
-  /** The ID of the control plane's app. */
-  readonly app: string;
-  /** The path of the real kubectl. */
-  readonly kubectl: string;
-  readonly clock: Clock;
-  readonly warn: (notice: string) => void;
-}
+const FIRST_LOOK_MS_MAX = 3_000;
+const SECOND_LOOK_MS_MAX = 10_000;
 
 /** `starting` means that it would refuse every pod, because the controllers have not created the default account. */
-type State = 'unknown' | 'starting' | 'without-node' | 'with-node';
+type State = 'unknown' | 'slow' | 'starting' | 'without-node' | 'with-node';
+
+interface Sighting {
+  readonly plane: ControlPlane;
+  readonly state: State;
+}
 
 const nodesSchema = z.object({
   metadata: z.object({ continue: z.string().optional() }),
@@ -48,23 +43,24 @@ const nodesSchema = z.object({
 
 /** Returns the URL of kube-apiserver. Waits for one that is just starting, and says why if no node is ready. */
 export async function prepareKubectl(call: KubectlCall): Promise<string> {
-  const { cluster, app, clock, warn } = call;
+  const { app, clock, warn } = call;
   const deadlineMs = clock.monotonicMs() + START_MS_MAX;
 
   for (let round = 0; ; round += 1) {
-    const notices: string[] = [];
-    const finding = findControlPlane(cluster, app, (notice) => notices.push(notice));
-    const url = await finding.catch((error: unknown) => (hasCode(error, 'no-task') ? null : finding));
-    const state = url === null ? 'unknown' : await stateAt(url, call);
+    const looking = look(call);
+    const sighting = await looking.catch((error: unknown) => (hasCode(error, 'no-task') ? null : looking));
+    const { plane = null, state = 'unknown' } = sighting ?? {};
 
+    // A Marathon that has just been silent would only delay the user's command.
+    const mayAskMarathon = plane?.tasks !== null || state === 'starting';
     const isServing = state === 'with-node' || state === 'without-node';
-    const shown = isServing ? null : await readControlPlane(call);
+    const shown = mayAskMarathon && !isServing ? await readControlPlane(call) : null;
 
     if (shown === null || clock.monotonicMs() >= deadlineMs || !isStarting(shown, state, clock)) {
-      for (const notice of notices) warn(notice);
-      if (shown !== null && (url === null || notices.length > 0)) warnOfFailure(shown, call);
-      if (state === 'starting' || state === 'without-node') await warnOfMissingNode(call);
-      return await finding;
+      if (plane?.notice) warn(plane.notice);
+      if (shown !== null && (plane === null || plane.state === 'absent')) warnOfFailure(shown, call);
+      if (mayAskMarathon && (state === 'starting' || state === 'without-node')) await warnOfMissingNode(call);
+      return (await looking).plane.url;
     }
 
     if (round === 0) warn(`waiting for the control plane ${app} to start`);
@@ -72,23 +68,36 @@ export async function prepareKubectl(call: KubectlCall): Promise<string> {
   }
 }
 
-async function stateAt(url: string, { kubectl }: KubectlCall): Promise<State> {
-  const get = (path: string): Promise<{ readonly stdout: string; readonly stderr: string }> =>
-    new Promise((resolve) => {
-      const args = ['get', `--raw=${path}`, `--server=${url}`, '--tls-server-name=kubernetes'];
-      const limits = { timeout: KUBECTL_MS_MAX, maxBuffer: 2 ** 24 };
-      execFile(kubectl, args, limits, (_error, stdout, stderr) => resolve({ stdout, stderr })).stdin?.end();
-    });
+async function look(call: KubectlCall): Promise<Sighting> {
+  const first = await lookWithin(FIRST_LOOK_MS_MAX, call);
 
-  const { data: nodes } = nodesSchema.safeParse(jsonOf((await get('/api/v1/nodes?limit=10')).stdout));
+  // Its host may have died since it was ready.
+  const isDoubtful = first.plane.state === 'ready' && first.state === 'slow';
+  return isDoubtful ? await lookWithin(SECOND_LOOK_MS_MAX, call) : first;
+}
+
+async function lookWithin(limitMs: number, call: KubectlCall): Promise<Sighting> {
+  const plane = await findControlPlane(call);
+  if (plane.state === 'absent') return { plane, state: 'unknown' };
+
+  return { plane, state: await stateAt(plane.url, call, AbortSignal.timeout(limitMs)) };
+}
+
+async function stateAt(url: string, call: KubectlCall, signal: AbortSignal): Promise<State> {
+  const list = await getRaw(call, url, '/api/v1/nodes?limit=10', signal);
+  if (list === null) return 'slow';
+
+  const { data: nodes } = nodesSchema.safeParse(jsonOf(list.stdout));
   if (nodes === undefined) return 'unknown';
 
   const conditions = nodes.items.flatMap(({ status }) => status.conditions);
   const isReady = conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
   if (isReady || nodes.metadata.continue) return 'with-node';
 
-  const { stderr } = await get('/api/v1/namespaces/default/serviceaccounts/default');
-  return stderr.includes('(NotFound)') ? 'starting' : 'without-node';
+  const account = await getRaw(call, url, '/api/v1/namespaces/default/serviceaccounts/default', signal);
+  if (account === null) return 'slow';
+
+  return account.stderr.includes('(NotFound)') ? 'starting' : 'without-node';
 }
 
 async function readControlPlane({ cluster, app }: KubectlCall): Promise<ShownApp | null> {

@@ -1,127 +1,52 @@
-import { execFile, execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { createServer as createHttpServer, type Server } from 'node:http';
-import { createServer } from 'node:https';
-import { type AddressInfo, connect } from 'node:net';
-import { tmpdir } from 'node:os';
+import { chmod, readdir, stat, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { connect } from 'node:net';
 import path from 'node:path';
+import { pipeline } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, type TestContext, test } from 'vitest';
-import { packKubectlCli } from '../../../scripts/dcos-cli.ts';
-import { type AdminRouter, startAdminRouter } from '../../cli/admin-router.ts';
-import { lacks } from '../../needs.ts';
-import { makeCertificates } from '../../runtime/certificates.ts';
+import { silentPort } from '../../silent-port.ts';
 import { freePorts } from '../../wait.ts';
+import {
+  type KubectlSite,
+  lacksKubectlSite,
+  listen,
+  type Plane,
+  type Plugin,
+  startKubectlSite,
+  taskAt,
+  unpackPlugin,
+} from './kubectl-site.ts';
 
-/* The unpacked zip of `dcos kubectl`, with a kubectl that prints what it was given. test/kubernetes/ uses the real one. */
-
-const KUBECTL = `#!/bin/sh
-printf '%s\\n' "$KUBECONFIG" "$@"
-[ "$1" != apply ] || { cat; exit 7; }
-`;
-const [PORT = 0, CLOSED_PORT = 0] = await freePorts(2);
-const FLAGS = [`--server=https://127.0.0.1:${PORT}`, '--tls-server-name=kubernetes'];
-const running = (host: string, port: number): object => ({
-  id: 'kube.1',
-  state: 'TASK_RUNNING',
-  host,
-  ports: [port, 1],
-});
+const NAME_FLAG = '--tls-server-name=kubernetes';
 const FAILING = {
-  ...{ instances: 1, cpus: 1, mem: 1, tasks: [], version: '1' },
+  instances: 1,
+  tasks: [],
   versionInfo: { lastConfigChangeAt: new Date().toISOString() },
   lastTaskFailure: { taskId: 'kube.2', host: '10.0.0.8', message: "No such user 'kube'", version: '1' },
 };
-const isSkipped = process.arch !== 'x64' || lacks('openssl', 'unzip');
 
-let home: string;
-let router: AdminRouter;
-let marathon: Server;
-let apiserver: Server;
-let isMarathonAway = false;
-const apps = new Map<string, readonly object[]>([
-  [
-    'kubernetes',
-    [{ state: 'TASK_UNREACHABLE', host: '10.0.0.6', ports: [31000] }, running('127.0.0.1', PORT)],
-  ],
-  ['failing', []],
-  ['closed', [running('127.0.0.1', CLOSED_PORT)]],
-  ['starting', [{ state: 'TASK_STAGING', host: '10.0.0.7', ports: [31000] }]],
-]);
-const kubeconfig = (): string => path.join(home, '.kube/etcd-mesos/admin.yaml');
+let plugin: Plugin;
 
-async function listen(server: Server, port = 0): Promise<number> {
-  await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve));
-  return (server.address() as AddressInfo).port;
+beforeAll(async () => {
+  if (!lacksKubectlSite) plugin = await unpackPlugin();
+});
+afterAll(() => plugin?.remove());
+
+/** Starts a site whose app `kubernetes` has two control planes. Only the first is ready. */
+async function start(context: TestContext): Promise<{ site: KubectlSite; first: Plane; second: Plane }> {
+  const site = await startKubectlSite(context, plugin);
+  const [first, second] = [await site.startPlane(), await site.startPlane()];
+  second.readiness = () => 500;
+  site.apps.set('kubernetes', { tasks: [taskAt(1, 'TASK_UNREACHABLE'), second.task, first.task] });
+  return { site, first, second };
 }
 
-/** Linux drops the packets for a listener whose queue is full. This one accepts nothing, and its queue holds two. */
-async function silentPort(context: TestContext): Promise<number> {
-  const program = `require('net').createServer().listen({ host: '127.0.0.1', port: 0, backlog: 1 }, function () {
-    require('fs').writeSync(1, String(this.address().port));
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60_000);
-    process.exit();
-  })`;
-  const child = spawn(process.execPath, ['-e', program]);
-  context.onTestFinished(() => void child.kill('SIGKILL'));
-  const port = Number(await once(child.stdout, 'data'));
-  const fill = () =>
-    once(
-      connect(port, '127.0.0.1').on('error', () => undefined),
-      'connect',
-    );
-  await Promise.all([fill(), fill()]);
-  return port;
+function hang(plane: Plane): void {
+  plane.readiness = () => null;
+  plane.read = () => null;
 }
 
-async function dcosKubectl(args: readonly string[], variables: Readonly<Record<string, string>> = {}) {
-  const env = {
-    PATH: '/usr/bin:/bin',
-    HOME: home,
-    KUBECONFIG: '/another/cluster',
-    ...router.environment,
-    ...variables,
-  };
-  return await new Promise<{ code: number | null; lines: string[]; stderr: string }>((resolve) => {
-    const child = execFile(
-      path.join(home, 'the plugin/bin/dcos-kubectl'),
-      ['kubectl', ...args],
-      { env },
-      (_error, stdout, stderr) =>
-        resolve({ code: child.exitCode, lines: stdout.split('\n').slice(0, -1), stderr }),
-    );
-    child.stdin?.on('error', () => undefined).end('kind: Pod\n');
-  });
-}
-
-describe.skipIf(isSkipped)('dcos kubectl', () => {
-  beforeAll(async () => {
-    home = await mkdtemp(path.join(tmpdir(), 'dcos-kubectl-'));
-    await writeFile(path.join(home, 'kubectl'), KUBECTL);
-    await packKubectlCli(path.join(home, 'cli.zip'), path.join(home, 'kubectl'));
-    execFileSync('unzip', ['-q', 'cli.zip', '-d', 'the plugin'], { cwd: home });
-    await mkdir(path.dirname(kubeconfig()), { recursive: true });
-    await writeFile(kubeconfig(), '');
-    marathon = createHttpServer(({ url = '' }, response) => {
-      if (url === '/v2/apps/failing') return void response.end(JSON.stringify({ app: FAILING }));
-      const tasks = apps.get(/^\/v2\/apps\/(.*)\/tasks$/.exec(url)?.[1] ?? '');
-      response.writeHead(tasks === undefined ? 404 : 200).end(JSON.stringify({ tasks }));
-    });
-    const url = `http://127.0.0.1:${await listen(marathon)}`;
-    router = await startAdminRouter('marathon', () => (isMarathonAway ? 502 : url));
-    const { key, certificate: cert, remove } = await makeCertificates('DNS:kubernetes');
-    await remove();
-    apiserver = createServer({ key, cert }, (_request, response) => response.end());
-    await listen(apiserver, PORT);
-  });
-
-  afterAll(async () => {
-    await router.close();
-    marathon.close();
-    apiserver.close();
-    await rm(home, { recursive: true });
-  });
-
+describe.skipIf(lacksKubectlSite)('the arguments of dcos kubectl', () => {
   test.for([
     [['get', 'pods'], []],
     [[], ['-n', 'a b', 'get', '', '$(id)', '*']],
@@ -129,90 +54,223 @@ describe.skipIf(isSkipped)('dcos kubectl', () => {
       ['exec', 'web'],
       ['--', 'ls', '--help'],
     ],
-  ] as const)('passes on %j and %j, with the address between them', async ([before, after]) => {
-    expect(await dcosKubectl([...before, ...after])).toEqual({
+  ] as const)('passes on %j and %j, with the address between them', async ([before, after], context) => {
+    const { site, first } = await start(context);
+    expect(await site.run([...before, ...after])).toEqual({
       code: 0,
-      lines: [kubeconfig(), ...before, ...FLAGS, ...after],
+      lines: [site.kubeconfig, ...before, first.flag, NAME_FLAG, ...after],
       stderr: '',
     });
   });
 
-  test('passes on standard input and the exit code', async () => {
-    const { code, lines } = await dcosKubectl(['apply', '-f', '-']);
+  test('passes on standard input and the exit code', async (context) => {
+    const { site } = await start(context);
+    const { code, lines } = await site.run(['apply', '-f', '-']);
     expect([code, lines.at(-1)]).toEqual([7, 'kind: Pod']);
   });
 
+  test.for([[['--kubeconfig', '/own']], [['--kubeconfig=/own']]] as const)(
+    'uses the kubeconfig of %j for its own requests too',
+    async ([own], context) => {
+      const { site, first } = await start(context);
+      const { lines } = await site.run(['get', ...own], { DCOS_KUBECTL_KUBECONFIG: '/none' });
+      expect(lines).toEqual(['/own', 'get', first.flag, NAME_FLAG, ...own]);
+    },
+  );
+
   test.for([[[]], [['get', '--help']], [['version', '--client']], [['config', 'view']]] as const)(
     '%j needs no cluster',
-    async ([args]) => {
-      const { lines } = await dcosKubectl(args, {
-        DCOS_ACS_TOKEN: 'expired',
-        DCOS_KUBECTL_KUBECONFIG: '/none',
-      });
+    async ([args], context) => {
+      const { site } = await start(context);
+      const { lines } = await site.run(args, { DCOS_ACS_TOKEN: 'expired', DCOS_KUBECTL_KUBECONFIG: '/none' });
       expect(lines).toEqual(['/none', ...args]);
     },
   );
 
-  test('uses the last address while Marathon is away', async (context) => {
-    await dcosKubectl(['get']);
-    isMarathonAway = true;
-    context.onTestFinished(() => {
-      isMarathonAway = false;
-    });
-    expect(await dcosKubectl(['get'])).toMatchObject({ code: 0, lines: [kubeconfig(), 'get', ...FLAGS] });
-    expect((await dcosKubectl(['get'], { DCOS_KUBECTL_SERVICE_NAME: 'new' })).stderr).toContain(
-      'is down or restarting',
-    );
-  });
-
-  test('does not ask Marathon if the user names a server', async () => {
+  test('does not ask Marathon if the user names a server', async (context) => {
+    const { site } = await start(context);
     const own = ['--server', 'https://api.example'];
-    const { lines } = await dcosKubectl(['get', ...own], { DCOS_ACS_TOKEN: 'expired' });
-    expect(lines).toEqual([kubeconfig(), 'get', FLAGS[1], ...own]);
-  });
-
-  test('offers to replace a task only if its host is silent', async (context) => {
-    const refused = await dcosKubectl(['get'], { DCOS_KUBECTL_SERVICE_NAME: 'closed' });
-    expect(refused.stderr).toContain('dcos task log kube.1 stderr');
-    expect(refused.stderr).not.toContain('--wipe');
-    apps.set('dead', [running('127.0.0.1', await silentPort(context))]);
-    const { stderr } = await dcosKubectl(['get'], { DCOS_KUBECTL_SERVICE_NAME: 'dead' });
-    expect(stderr).toContain('dcos marathon task stop --wipe kube.1');
-  });
-
-  test('chooses the copy that is ready, although Marathon lists others as running', async (context) => {
-    const certificates = await makeCertificates('DNS:kubernetes');
-    context.onTestFinished(certificates.remove);
-    const start = async (status: number | null): Promise<number> => {
-      const server = createServer(
-        { key: certificates.key, cert: certificates.certificate },
-        (_request, response) => {
-          if (status !== null) response.writeHead(status).end();
-        },
-      );
-      context.onTestFinished(() => server.close().closeAllConnections());
-      return await listen(server);
-    };
-    const ports = [...(await freePorts(1)), await start(null), await start(500), await start(200)];
-    apps.set(
-      'team/kube',
-      ports.map((port) => running('127.0.0.1', port)),
-    );
-    const { lines } = await dcosKubectl(['get', 'pods'], { DCOS_KUBECTL_SERVICE_NAME: '/team/kube' });
-    expect(lines).toContain(`--server=https://127.0.0.1:${ports.at(-1)}`);
+    const { lines } = await site.run(['get', ...own], { DCOS_ACS_TOKEN: 'expired' });
+    expect(lines).toEqual([site.kubeconfig, 'get', NAME_FLAG, ...own]);
   });
 
   test.for([
     [{ DCOS_KUBECTL_SERVICE_NAME: 'other' }, 'Marathon has no app named other'],
     [{ DCOS_KUBECTL_SERVICE_NAME: 'starting' }, 'Marathon has no running task of starting'],
-    [{ DCOS_KUBECTL_SERVICE_NAME: 'failing' }, 'etcd-mesos deliver'],
+    [{ DCOS_KUBECTL_SERVICE_NAME: '/team/failing' }, 'etcd-mesos deliver'],
     [{ DCOS_KUBECTL_KUBECONFIG: '/none' }, 'there is no kubeconfig at /none'],
     [{ DCOS_ACS_TOKEN: 'expired' }, 'dcos auth login'],
     [{ DCOS_TLS_CA_PATH: '' }, 'core.ssl_verify'],
-  ] as const)('with %j, it does not run kubectl and says %s', async ([variables, message]) => {
-    const { code, lines, stderr } = await dcosKubectl(['get', 'pods'], variables);
+  ] as const)('with %j, it does not run kubectl and says %s', async ([variables, message], context) => {
+    const { site, second } = await start(context);
+    site.apps.set('team/failing', FAILING);
+    site.apps.set('starting', { tasks: [{ ...second.task, state: 'TASK_STAGING' }] });
+
+    const { code, lines, stderr } = await site.run(['get', 'pods'], variables);
     expect([code === 0, lines]).toEqual([false, []]);
     expect(stderr).toMatch(/^dcos kubectl: /);
     expect(stderr).toContain(message);
+  });
+});
+
+describe.skipIf(lacksKubectlSite)('the choice of a control plane', () => {
+  test('costs one request to Marathon and two to the control plane', async (context) => {
+    const { site, first } = await start(context);
+    await site.run(['get']);
+    expect([site.routerRequests.length, first.requests.length]).toEqual([1, 2]);
+  });
+
+  test('passes over a silent, a closed, a hung and a stopping one', async (context) => {
+    const { site, first, second } = await start(context);
+    const hung = await site.startPlane();
+    hang(hung);
+    second.readiness = () => 429;
+    const absent = [await silentPort(context), ...(await freePorts(1))].map((port) => taskAt(port));
+    site.apps.set('kubernetes', { tasks: [...absent, hung.task, second.task, first.task] });
+
+    expect((await site.run(['get'])).lines).toContain(first.flag);
+  });
+
+  test('waits for the survivor that becomes ready when etcd has elected', async (context) => {
+    const { site, first, second } = await start(context);
+    first.readiness = () => (first.requests.length > 3 ? 200 : 500);
+    site.apps.set('kubernetes', { tasks: [taskAt(await silentPort(context)), second.task, first.task] });
+
+    expect((await site.run(['get'])).lines).toContain(first.flag);
+    expect(first.requests.filter((url) => url === '/readyz')).toHaveLength(4);
+  });
+
+  test('takes one that stays unready rather than a silent one', async (context) => {
+    const { site, second } = await start(context);
+    site.apps.set('kubernetes', { tasks: [taskAt(await silentPort(context)), second.task] });
+
+    expect((await site.run(['get'])).lines).toContain(second.flag);
+  });
+
+  test('is made again if the host dies right after it was ready', async (context) => {
+    const { site, first, second } = await start(context);
+    first.read = () => {
+      hang(first);
+      second.readiness = () => 200;
+      return null;
+    };
+
+    expect((await site.run(['get'])).lines).toContain(second.flag);
+  });
+
+  test('goes through the proxy that kubectl uses', async (context) => {
+    const { site, first, second } = await start(context);
+    const [closed = 0] = await freePorts(1);
+    const proxy = createServer().on('connect', ({ url }, client) => {
+      if (url !== `127.0.0.1:${closed}`) return void client.destroy();
+      client.write('HTTP/1.1 200 OK\r\n\r\n');
+      pipeline(client, connect(first.task.ports[0] ?? 0, '127.0.0.1'), client, () => undefined);
+    });
+    second.readiness = () => 200;
+    site.apps.set('kubernetes', { tasks: [second.task, taskAt(closed)] });
+
+    const outcome = await site.run(['get'], {
+      HTTPS_PROXY: `http://127.0.0.1:${await listen(context, proxy)}`,
+    });
+    expect(outcome.lines).toContain(`--server=https://127.0.0.1:${closed}`);
+    expect(outcome.stderr).toBe('');
+  });
+
+  test('offers to replace a task only if its host is silent', async (context) => {
+    const { site } = await start(context);
+    const [closed = 0] = await freePorts(1);
+    site.apps.set('kubernetes', { tasks: [taskAt(closed)] });
+    const refused = await site.run(['get']);
+    expect(refused.stderr).toContain(`dcos task log kube.${closed} stderr`);
+    expect(refused.stderr).not.toContain('--wipe');
+
+    const silent = await silentPort(context);
+    site.apps.set('kubernetes', { tasks: [taskAt(silent)] });
+    expect((await site.run(['get'])).stderr).toContain(`dcos marathon task stop --wipe kube.${silent}`);
+  });
+});
+
+describe.skipIf(lacksKubectlSite)('dcos kubectl without Marathon', () => {
+  /** Makes one call, and then lets the control plane that it has used die. */
+  async function startAndFailOver(context: TestContext): ReturnType<typeof start> {
+    const { site, first, second } = await start(context);
+    site.apps.set('kubernetes', { tasks: [first.task, { ...second.task, state: 'TASK_STAGING' }] });
+    await site.run(['get']);
+
+    hang(first);
+    second.readiness = () => 200;
+    return { site, first, second };
+  }
+
+  test.for([404, 502])(
+    'turns to the other control plane if the router answers %i',
+    async (status, context) => {
+      const { site, second } = await startAndFailOver(context);
+      site.marathon = status;
+
+      const { lines, stderr } = await site.run(['get']);
+      expect(lines).toContain(second.flag);
+      expect(stderr).toMatch(/^dcos kubectl: using the last known address: .*\n$/);
+    },
+  );
+
+  test('turns to it if the router is down', async (context) => {
+    const { site, second } = await startAndFailOver(context);
+    await site.closeRouter();
+
+    // The router's CA file has gone with it.
+    expect((await site.run(['get'], { DCOS_TLS_INSECURE: '1' })).lines).toContain(second.flag);
+  });
+
+  test('neither waits for a hung Marathon to time out, nor asks it again', async (context) => {
+    const { site, second } = await startAndFailOver(context);
+    site.marathon = 'hangs';
+    second.read = () => ({ metadata: {}, items: [] });
+    const before = site.routerRequests.length;
+
+    const { lines, stderr } = await site.run(['get']);
+    expect(lines).toContain(second.flag);
+    expect([stderr, site.routerRequests.length - before]).toEqual(['', 1]);
+  });
+
+  test('does not take another Kubernetes at an old address', async (context) => {
+    const { site, first, second } = await startAndFailOver(context);
+    const { key, certificate: cert } = plugin.certificates[1];
+    second.server.setSecureContext({ key, cert });
+    first.server.close();
+    site.marathon = 502;
+
+    const { lines, stderr } = await site.run(['get']);
+    expect([lines, second.requests]).toEqual([[], ['/readyz']]);
+    expect(stderr).toContain('is down or restarting');
+  });
+
+  test('knows nothing of another app', async (context) => {
+    const { site } = await startAndFailOver(context);
+    site.marathon = 502;
+
+    expect((await site.run(['get'], { DCOS_KUBECTL_SERVICE_NAME: 'new' })).lines).toEqual([]);
+  });
+
+  test.for([
+    ['that others can write', (file: string) => chmod(file, 0o666)],
+    ['that is damaged', (file: string) => writeFile(file, '{"identity":"","urls":["https://:"]}')],
+  ] as const)('ignores a file %s, and replaces it', async ([, spoil], context) => {
+    const { site, second } = await startAndFailOver(context);
+    const folder = path.join(site.home, '.kube/cache/etcd-mesos');
+    const files = (await readdir(folder)).map((name) => path.join(folder, name));
+    for (const file of files) expect((await stat(file)).mode & 0o777).toBe(0o600);
+    await Promise.all(files.map(spoil));
+
+    site.marathon = 502;
+    const { lines, stderr } = await site.run(['get']);
+    expect(lines).toEqual([]);
+    expect(stderr).toContain('is down or restarting');
+
+    site.marathon = 'answers';
+    site.apps.set('kubernetes', { tasks: [second.task] });
+    await site.run(['get']);
+    site.marathon = 502;
+    expect((await site.run(['get'])).lines).toContain(second.flag);
   });
 });
