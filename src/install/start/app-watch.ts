@@ -5,12 +5,8 @@ import { runningClock } from '../../base/running-clock.ts';
 import { type NamedFiles, namedFilesSchema } from '../../protocol/api/named-files.ts';
 import { urlOf } from '../../protocol/launch.ts';
 import { outdatedTasksOf } from '../../runtime/dcos/absent-scheduler.ts';
-import {
-  deadHostAdvice,
-  isRunning,
-  type MarathonApp,
-  type MarathonTask,
-} from '../../runtime/http/marathon.ts';
+import { type DeadHostCommands, deadHostAdvice, describeStalled } from '../../runtime/dcos/dead-hosts.ts';
+import { isRunning, type MarathonApp, type MarathonTask } from '../../runtime/http/marathon.ts';
 import { createSchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { followLaunches, type LaunchAdvice } from './app-launches.ts';
 import type { Answer, Platform, Sighting, Silence, Step } from './platform.ts';
@@ -25,8 +21,9 @@ export interface AppAccess extends LaunchAdvice {
   /** Resolves with `null` if there is no such app. */
   read(): Promise<MarathonApp | null>;
   ask(running: readonly MarathonTask[]): Promise<Sighting>;
-  /** The command that makes Marathon forget a task, and start another. */
-  readonly wipeCommand: (taskId: string) => string;
+  /** Returns the tasks that stage on a silent host. */
+  findStalled(tasks: readonly MarathonTask[]): Promise<readonly MarathonTask[]>;
+  deadHostCommands(): Promise<DeadHostCommands>;
   /** Whether an interrupted start has seen the app work. */
   readonly workedLately?: boolean;
 }
@@ -65,7 +62,7 @@ export function watchApp(access: AppAccess, clock: Clock): AppWatch {
       if (running.length > 0) sighting = await access.ask(running);
     } else {
       const stuck = old.filter(({ host }) => unreachable.has(host) || nowMs - withoutOldAtMs > KILL_MS_MAX);
-      const advice = stuck.length === 0 ? '' : `\n${deadHostAdvice(stuck, access.wipeCommand)}`;
+      const advice = stuck.length === 0 ? '' : `\n${await adviseOn(stuck, access)}`;
       sighting = { state: 'silent', why: `Marathon has not ended the task on ${old[0].host}${advice}` };
     }
 
@@ -82,13 +79,15 @@ export function watchApp(access: AppAccess, clock: Clock): AppWatch {
     const silent = running.filter(({ host }) => unreachable.has(host));
     return silent.length === 0
       ? answer
-      : { ...answer, restartRisk: describeRestartRisk('standby', silent, access) };
+      : { ...answer, restartRisk: await describeRestartRisk('standby', silent, access) };
   };
   return {
     look: () =>
       reads.read().then(
-        (app): Promise<Sighting> | Sighting =>
-          app === null || app.instances === 0 ? { state: 'stopped' } : lookAt(app),
+        async (app): Promise<Sighting> =>
+          app === null || app.instances === 0
+            ? { state: 'stopped' }
+            : await withStalledTasks(await lookAt(app), app, access),
         (error: unknown) => ({ state: 'silent', why: describeError(error) }),
       ),
     restarting: (step) => ({
@@ -132,19 +131,38 @@ async function withDeadTasks(
   const silent = running.filter(({ host }) => unreachable.has(host));
   if (silent.length === 0) return sighting;
 
-  return { ...sighting, restartRisk: describeRestartRisk('task', silent, access) };
+  return { ...sighting, restartRisk: await describeRestartRisk('task', silent, access) };
 }
 
-function describeRestartRisk(
+async function describeRestartRisk(
   role: 'standby' | 'task',
   silent: readonly MarathonTask[],
-  { wipeCommand }: AppAccess,
-): string {
+  access: AppAccess,
+): Promise<string> {
   const hosts = silent.map(({ host }) => host).join(' and ');
   return [
     `The ${role} on ${hosts} does not answer from here. If its host is down, this restart may leave the cluster without a scheduler, and so without backups and repairs.`,
-    deadHostAdvice(silent, wipeCommand),
+    await adviseOn(silent, access),
   ].join('\n');
+}
+
+/** A task that stages on a dead host neither fails nor runs for minutes. */
+async function withStalledTasks(sighting: Sighting, app: MarathonApp, access: AppAccess): Promise<Sighting> {
+  if (sighting.state === 'stopped' || (sighting.state === 'failed' && sighting.isFinal)) return sighting;
+
+  const stalled = await access.findStalled(app.tasks);
+  if (stalled.length === 0) return sighting;
+
+  const notice = `${describeStalled(stalled)}.\n${await adviseOn(stalled, access)}`;
+  if (sighting.state === 'answers') return { ...sighting, notes: [...sighting.notes, notice] };
+  if (sighting.state === 'failed')
+    return { ...sighting, exit: { ...sighting.exit, report: `${sighting.exit.report}\n${notice}` } };
+
+  return { ...sighting, why: app.tasks.length === stalled.length ? notice : `${sighting.why}\n${notice}` };
+}
+
+async function adviseOn(silent: readonly MarathonTask[], access: AppAccess): Promise<string> {
+  return deadHostAdvice(silent, await access.deadHostCommands());
 }
 
 const livenessSchema = z.object({ files: namedFilesSchema.optional() });

@@ -7,11 +7,12 @@ import { type PublishedView, publishedViewSchema } from '../../protocol/api/view
 import { SHARED_USER } from '../../protocol/member-user.ts';
 import { isValues, type Values } from '../../protocol/options/directory-options.ts';
 import { readPackageValues } from '../../runtime/dcos/app-options.ts';
+import { DCOS_COMMANDS, findStalled } from '../../runtime/dcos/dead-hosts.ts';
 import { describeViolations } from '../../runtime/dcos/package-schema.ts';
 import { defaultsOf, merge } from '../../runtime/dcos/package-template.ts';
 import { adminRouterRoute, type DcosCluster } from '../../runtime/http/admin-router.ts';
 import { describeService } from '../../runtime/http/cosmos.ts';
-import { appOf, dcosWipeCommand, listApps, type MarathonApp } from '../../runtime/http/marathon.ts';
+import { appOf, listApps, type MarathonApp } from '../../runtime/http/marathon.ts';
 import { createSchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
 import { attachedCluster } from '../keys/agents.ts';
@@ -71,7 +72,8 @@ export async function openDcos(setup: Setup, waiter: Waiter): Promise<Platform> 
     {
       read: () => readApp(dcos),
       ask: () => askScheduler(dcos),
-      wipeCommand: dcosWipeCommand,
+      findStalled: (tasks) => findStalled(tasks, cluster),
+      deadHostCommands: async () => DCOS_COMMANDS,
       logAdvice: (task) =>
         `For the reason, run: ${lineOf(['dcos', 'task', 'log', '--completed', task, 'stderr'])}`,
       queueAdvice: `To see why, run: ${lineOf(['dcos', 'marathon', 'debug', 'details', dcos.appId])}`,

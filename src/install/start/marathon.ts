@@ -7,6 +7,7 @@ import { MARATHON_FILE } from '../../protocol/marathon-file.ts';
 import { isValues, type Values } from '../../protocol/options/directory-options.ts';
 import { givenOptions } from '../../protocol/options/option-sources.ts';
 import { FINGERPRINT_VARIABLE } from '../../protocol/options/package-app.ts';
+import { type DeadHostCommands, findStalled } from '../../runtime/dcos/dead-hosts.ts';
 import { appSchema, appsSchema, KEY_LABEL } from '../../runtime/http/marathon.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
 import { inspectAgentKeys } from '../keys/start-keys.ts';
@@ -53,7 +54,8 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
           ? await ask([advertised])
           : sighting;
       },
-      wipeCommand: (task) => curlLineOf('-X', 'DELETE', `${hideCredentials(url)}/tasks/${task}?wipe=true`),
+      findStalled: (tasks) => findStalled(tasks, null),
+      deadHostCommands: async () => deadHostCommandsOf(url, await findMaster(base, setup)),
       logAdvice: (task) =>
         `The reason is in the file stderr of its sandbox. The Mesos master’s page lists it as ${task}.`,
       queueAdvice: `To see why, run: ${curlLineOf(`${hideCredentials(base)}/v2/queue`)}`,
@@ -126,6 +128,35 @@ export async function openMarathon(setup: Setup, address: string, waiter: Waiter
     };
   };
   return { inspect, look, accepts, command };
+}
+
+/** Marathon knows which master leads, but names it with `http://` even if it needs TLS. */
+async function findMaster(base: string, { options }: Setup): Promise<string> {
+  const info = await request('GET', `${base}/v2/info`).catch(() => null);
+  const leader = info && partOf(info, 'marathon_config')['mesos_leader_ui_url'];
+
+  const secure = options.masterUrls.filter((one) => one.startsWith('https://'));
+  const url = [...secure, String(leader), ...options.masterUrls].find((one) => /^https?:\/\//.test(one));
+  return url?.replace(/\/+$/, '') ?? 'http://MASTER:5050';
+}
+
+function deadHostCommandsOf(appUrl: string, master: string): DeadHostCommands {
+  const operatorCall = (type: string) => (agentId: string) => {
+    const body = JSON.stringify({ type, [type.toLowerCase()]: { agent_id: { value: agentId } } });
+    return curlLineOf(
+      '-fsSL',
+      '-H',
+      'Content-Type: application/json',
+      '-d',
+      body,
+      `${hideCredentials(master)}/api/v1`,
+    );
+  };
+  return {
+    deactivate: operatorCall('DEACTIVATE_AGENT'),
+    reactivate: operatorCall('REACTIVATE_AGENT'),
+    wipe: (task) => curlLineOf('-X', 'DELETE', `${hideCredentials(appUrl)}/tasks/${task}?wipe=true`),
+  };
 }
 
 /** Returns `null` if there is no such app. */

@@ -10,13 +10,14 @@ import type { DcosService } from '../http/cosmos.ts';
 import {
   appIdOf,
   appOf,
-  deadHostAdvice,
   isRunning,
+  isStaging,
   type MarathonApp,
   type MarathonTask,
   probe,
 } from '../http/marathon.ts';
 import { SchedulerClientError, type SchedulerRoute } from '../http/scheduler-client.ts';
+import { deadHostAdvice, describeStalled, findStalled } from './dead-hosts.ts';
 
 /* Asks Marathon why no scheduler answers through the Admin Router. */
 
@@ -50,6 +51,15 @@ export function explainAbsence(
     const settled = settledTasksOf(app, clock);
     const failure = failureOf(app, clock);
     if (failure?.isOwnExit) throw absent(failure.why, failure.advice);
+
+    const stalled = await findStalled(app.tasks, cluster);
+    const areAllStalled = stalled.length > 0 && stalled.length === app.tasks.filter(isStaging).length;
+    if (areAllStalled) {
+      const silent = await findUnanswering(settled);
+      if (silent.length === running.length)
+        throw absent(describeStalled(stalled), deadHostAdvice([...silent, ...stalled]));
+    }
+
     if (settled.length < app.instances && mayRepeat) {
       if (untilMs === null)
         onWait(`Marathon is starting a scheduler; waiting up to ${formatDuration(WAIT_MS_MAX)} for it`);
@@ -63,16 +73,20 @@ export function explainAbsence(
         `To see what it waits for, run: dcos marathon debug details ${appIdOf(name)}`,
       );
     if (error.code === 'not-ready') throw error;
-    const answers = await Promise.all(
-      settled.map(({ host, ports }) => probe(`http://${host}:${ports[0]}/v1/liveness`)),
-    );
-    const silent = settled.filter((_, at) => answers[at] === null);
+    const silent = await findUnanswering(settled);
     if (silent.length === 0) throw error;
     throw absent(
       'the Admin Router uses the first task that Marathon calls running, even if a standby has taken over',
-      deadHostAdvice(silent),
+      deadHostAdvice([...silent, ...stalled]),
     );
   };
+}
+
+async function findUnanswering(tasks: readonly MarathonTask[]): Promise<readonly MarathonTask[]> {
+  const answers = await Promise.all(
+    tasks.map(({ host, ports }) => probe(`http://${host}:${ports[0]}/v1/liveness`)),
+  );
+  return tasks.filter((_, at) => answers[at] === null);
 }
 
 /** Whether Marathon shows that the scheduler cannot start. Silence alone does not. */

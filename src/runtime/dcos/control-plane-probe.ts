@@ -14,7 +14,7 @@ const SEARCH_MS_MAX = 5_000;
 const PAUSE_MS = 250;
 
 /** kubectl would use the proxy, which may be the only way to the agents. */
-export const hasProxy = (): boolean => Boolean(process.env['HTTPS_PROXY'] || process.env['https_proxy']);
+const hasProxy = (): boolean => Boolean(process.env['HTTPS_PROXY'] || process.env['https_proxy']);
 
 /**
  * Asks all addresses at once, so a silent one delays nothing. Returns the first that is ready, or else one that answers.

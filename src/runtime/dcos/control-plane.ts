@@ -4,14 +4,14 @@ import { describeError, hasCode } from '../../base/errors.ts';
 import { quote } from '../../base/shell-quote.ts';
 import {
   appIdOf,
-  deadHostAdvice,
-  isHostSilent,
   isRunning,
+  isStaging,
   MarathonError,
   type MarathonTask,
   tasksOf,
 } from '../http/marathon.ts';
-import { chooseControlPlane, hasProxy } from './control-plane-probe.ts';
+import { chooseControlPlane } from './control-plane-probe.ts';
+import { deadHostAdvice, describeStalled, findSilent, findStalled } from './dead-hosts.ts';
 import { recall, remember } from './kubectl-cache.ts';
 import type { KubectlCall } from './kubectl-call.ts';
 
@@ -54,14 +54,10 @@ export async function findControlPlane(call: KubectlCall): Promise<ControlPlane>
 async function findListed(call: KubectlCall, tasks: readonly MarathonTask[]): Promise<ControlPlane> {
   const running = tasks.filter(isRunning);
   const [first] = running;
-  if (first === undefined) {
-    throw new MarathonError('no-task', `Marathon has no running task of ${call.app}`, {
-      hint: `The control plane may still be starting. Try again in a minute, or run dcos marathon debug details ${appIdOf(call.app)}.`,
-    });
-  }
+  if (first === undefined) throw await explainNoTask(call, tasks);
 
   const reply = await chooseControlPlane(call, running.map(urlOf));
-  if (reply === null) return await explainAbsence(first, tasks);
+  if (reply === null) return await explainAbsence(call, first, tasks);
 
   // A task that is still staging may be the survivor by the next call.
   const urls = tasks.filter(({ ports }) => ports.length > 0).map(urlOf);
@@ -94,10 +90,26 @@ async function findKnown(call: KubectlCall, listing: Promise<unknown>): Promise<
 /** The Admin Router also answers 404 for a service that it cannot find. */
 const isOutage = (error: unknown): boolean => hasCode(error, 'unreachable', 'unexpected-response', 'no-app');
 
-async function explainAbsence(first: MarathonTask, tasks: readonly MarathonTask[]): Promise<ControlPlane> {
+async function explainNoTask({ app, cluster }: KubectlCall, tasks: readonly MarathonTask[]): Promise<Error> {
+  const stalled = await findStalled(tasks, cluster);
+  if (stalled.length > 0 && stalled.length === tasks.filter(isStaging).length) {
+    return new MarathonError('stalled', `no control plane runs. ${describeStalled(stalled)}`, {
+      hint: deadHostAdvice(stalled),
+    });
+  }
+
+  return new MarathonError('no-task', `Marathon has no running task of ${app}`, {
+    hint: `The control plane may still be starting. Try again in a minute, or run dcos marathon debug details ${appIdOf(app)}.`,
+  });
+}
+
+async function explainAbsence(
+  { cluster }: KubectlCall,
+  first: MarathonTask,
+  tasks: readonly MarathonTask[],
+): Promise<ControlPlane> {
   const running = tasks.filter(isRunning);
-  const isSilent = hasProxy() ? [] : await Promise.all(running.map(isHostSilent));
-  const silent = running.filter((_, at) => isSilent[at]);
+  const silent = await findSilent([...running, ...tasks.filter(isStaging)], cluster);
   const task = running.find((one) => !silent.includes(one)) ?? first;
 
   const advice =

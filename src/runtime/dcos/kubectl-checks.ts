@@ -1,5 +1,3 @@
-import * as z from 'zod';
-import { jsonOf } from '../../base/body.ts';
 import { CodedError, hasCode } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { undeliveredAdviceFor } from '../../protocol/delivered-keys.ts';
@@ -10,9 +8,12 @@ import {
   type ShownApp,
   shownAppSchema,
 } from '../kubernetes/first-node-app.ts';
-import { explainMissingNode, logCommandOf } from '../kubernetes/node-notice.ts';
+import { explainMissingNode, explainUnreachable, logCommandOf } from '../kubernetes/node-notice.ts';
 import { type ControlPlane, findControlPlane } from './control-plane.ts';
+import { findStalled } from './dead-hosts.ts';
 import { getRaw, type KubectlCall } from './kubectl-call.ts';
+import { FIRST_NODES, findUnreachable, type Nodes, parseNodes } from './kubectl-nodes.ts';
+import { warnIfAlone } from './lone-control-plane.ts';
 
 /* What `dcos kubectl` does before the user's command, so that it can follow the install at once. */
 
@@ -28,20 +29,10 @@ type State = 'unknown' | 'slow' | 'starting' | 'without-node' | 'with-node';
 interface Sighting {
   readonly plane: ControlPlane;
   readonly state: State;
+  readonly nodes: Nodes | null;
 }
 
-const nodesSchema = z.object({
-  metadata: z.object({ continue: z.string().optional() }),
-  items: z.array(
-    z.object({
-      status: z.object({
-        conditions: z.array(z.object({ type: z.string(), status: z.string() })).default([]),
-      }),
-    }),
-  ),
-});
-
-/** Returns the URL of kube-apiserver. Waits for one that is just starting, and says why if no node is ready. */
+/** Returns the URL of kube-apiserver. Waits for one that is just starting, and says what is amiss. */
 export async function prepareKubectl(call: KubectlCall): Promise<string> {
   const { app, clock, warn } = call;
   const deadlineMs = clock.monotonicMs() + START_MS_MAX;
@@ -51,21 +42,24 @@ export async function prepareKubectl(call: KubectlCall): Promise<string> {
     const sighting = await looking.catch((error: unknown) => (hasCode(error, 'no-task') ? null : looking));
     const { plane = null, state = 'unknown' } = sighting ?? {};
 
-    // A Marathon that has just been silent would only delay the user's command.
-    const mayAskMarathon = plane?.tasks !== null || state === 'starting';
     const isServing = state === 'with-node' || state === 'without-node';
-    const shown = mayAskMarathon && !isServing ? await readControlPlane(call) : null;
+    const shown = mayAskMarathon(sighting) && !isServing ? await readControlPlane(call) : null;
 
     if (shown === null || clock.monotonicMs() >= deadlineMs || !isStarting(shown, state, clock)) {
       if (plane?.notice) warn(plane.notice);
       if (shown !== null && (plane === null || plane.state === 'absent')) warnOfFailure(shown, call);
-      if (mayAskMarathon && (state === 'starting' || state === 'without-node')) await warnOfMissingNode(call);
+      if (sighting !== null) await warnOfRisks(sighting, call);
       return (await looking).plane.url;
     }
 
     if (round === 0) warn(`waiting for the control plane ${app} to start`);
     await clock.sleep(PAUSE_MS);
   }
+}
+
+/** A Marathon that has just been silent would only delay the user's command. */
+function mayAskMarathon(sighting: Sighting | null): boolean {
+  return sighting === null || sighting.plane.tasks !== null || sighting.state === 'starting';
 }
 
 async function look(call: KubectlCall): Promise<Sighting> {
@@ -78,21 +72,24 @@ async function look(call: KubectlCall): Promise<Sighting> {
 
 async function lookWithin(limitMs: number, call: KubectlCall): Promise<Sighting> {
   const plane = await findControlPlane(call);
-  if (plane.state === 'absent') return { plane, state: 'unknown' };
+  if (plane.state === 'absent') return { plane, state: 'unknown', nodes: null };
 
-  return { plane, state: await stateAt(plane.url, call, AbortSignal.timeout(limitMs)) };
+  const signal = AbortSignal.timeout(limitMs);
+  const list = await getRaw(call, plane.url, FIRST_NODES, signal);
+  if (list === null) return { plane, state: 'slow', nodes: null };
+
+  const nodes = parseNodes(list.stdout);
+  return { plane, state: await stateAt(plane.url, nodes, call, signal), nodes };
 }
 
-async function stateAt(url: string, call: KubectlCall, signal: AbortSignal): Promise<State> {
-  const list = await getRaw(call, url, '/api/v1/nodes?limit=10', signal);
-  if (list === null) return 'slow';
-
-  const { data: nodes } = nodesSchema.safeParse(jsonOf(list.stdout));
-  if (nodes === undefined) return 'unknown';
-
-  const conditions = nodes.items.flatMap(({ status }) => status.conditions);
-  const isReady = conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
-  if (isReady || nodes.metadata.continue) return 'with-node';
+async function stateAt(
+  url: string,
+  nodes: Nodes | null,
+  call: KubectlCall,
+  signal: AbortSignal,
+): Promise<State> {
+  if (nodes === null) return 'unknown';
+  if (nodes.hasReady || nodes.hasMore) return 'with-node';
 
   const account = await getRaw(call, url, '/api/v1/namespaces/default/serviceaccounts/default', signal);
   if (account === null) return 'slow';
@@ -121,10 +118,24 @@ function warnOfFailure(shown: ShownApp, { warn }: KubectlCall): void {
   warn([`The control plane’s last task has ended on ${host}: ${message}`, ...advice].join('\n'));
 }
 
-async function warnOfMissingNode({ cluster, app, warn }: KubectlCall): Promise<void> {
+async function warnOfRisks(sighting: Sighting, call: KubectlCall): Promise<void> {
+  const { plane, state, nodes } = sighting;
+  if (plane.state === 'ready' && plane.tasks !== null) await warnIfAlone(call, plane.tasks);
+
+  const unreachable = nodes === null ? [] : await findUnreachable(call, plane.url, nodes);
+  const lacksNode = state === 'starting' || state === 'without-node';
+  if (lacksNode && mayAskMarathon(sighting)) await warnOfMissingNode(call, unreachable);
+  if (unreachable.length > 0) call.warn(explainUnreachable(unreachable));
+}
+
+async function warnOfMissingNode(
+  { cluster, app, warn }: KubectlCall,
+  unreachable: readonly string[],
+): Promise<void> {
   try {
     const { app: node } = await ask(cluster, firstNodeIdOf(app), '', shownAppSchema);
-    warn(explainMissingNode(app, node));
+    const stalled = await findStalled(node.tasks, cluster);
+    warn(explainMissingNode(app, node, { unreachable, stalled }));
   } catch (error) {
     if (hasCode(error, 'no-app')) warn(explainMissingNode(app, null));
     else ignoreExpected(error);

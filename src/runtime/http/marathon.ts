@@ -1,7 +1,6 @@
-import { connect } from 'node:net';
 import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
-import { CodedError, hasCode } from '../../base/errors.ts';
+import { CodedError } from '../../base/errors.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { quote } from '../../base/shell-quote.ts';
 import { askDcos, type DcosCluster, hintForStatus, notLoggedIn } from './admin-router.ts';
@@ -15,6 +14,8 @@ export class MarathonError extends CodedError<
   | 'refused'
   | 'no-app'
   | 'no-task'
+  /** Each task that could serve is staging on a silent host. */
+  | 'stalled'
   | 'unexpected-response'
 > {}
 
@@ -27,6 +28,7 @@ export const tasksSchema = z.object({
       id: z.string().default('TASK_ID'),
       state: z.string(),
       host: z.string(),
+      slaveId: z.string().optional(),
       ports: z.array(z.int()).default([]),
       startedAt: z.string().nullish(),
       version: z.string().optional(),
@@ -89,26 +91,11 @@ export async function appOf(cluster: DcosCluster, app: string): Promise<Marathon
 export const isRunning = ({ state, ports }: MarathonTask): boolean =>
   state === 'TASK_RUNNING' && ports.length > 0;
 
+export const isStaging = ({ state, ports }: MarathonTask): boolean =>
+  (state === 'TASK_STAGING' || state === 'TASK_STARTING') && ports.length > 0;
+
 /** `dcos marathon debug` finds an app only by its ID with the leading slash. */
 export const appIdOf = (name: string): string => quote(name.replace(/^\/?/, '/'));
-
-/** A host that accepts or refuses a connection is alive, whatever its task does. */
-export async function isHostSilent({ host, ports: [port = 0] }: MarathonTask): Promise<boolean> {
-  const socket = connect({ host, port, timeout: PROBE_TIMEOUT_MS });
-  return await new Promise<boolean>((resolve) => {
-    socket.on('connect', () => resolve(false)).on('timeout', () => resolve(true));
-    socket.on('error', (error) => resolve(!hasCode(error, 'ECONNREFUSED')));
-  }).finally(() => socket.destroy());
-}
-
-export const dcosWipeCommand = (taskId: string): string => `dcos marathon task stop --wipe ${quote(taskId)}`;
-
-export function deadHostAdvice(silent: readonly MarathonTask[], wipeCommand = dcosWipeCommand): string {
-  return [
-    'Marathon keeps the task of a dead host until Mesos gives the host up, which takes five minutes on DC/OS.',
-    ...silent.map(({ id, host }) => `If ${host} is down, run: ${wipeCommand(id)}`),
-  ].join('\n');
-}
 
 /** Asks a task directly, without credentials. Returns the status, or `null` if there is no response. */
 export async function probe(url: string): Promise<number | null> {

@@ -1,6 +1,7 @@
 import { quote } from '../../base/shell-quote.ts';
 import { exitStatusIn } from '../../protocol/task-exit.ts';
-import { appIdOf } from '../http/marathon.ts';
+import { deadHostAdvice, describeStalled } from '../dcos/dead-hosts.ts';
+import { appIdOf, type MarathonTask } from '../http/marathon.ts';
 import {
   currentFailureOf,
   firstNodeIdOf,
@@ -15,11 +16,39 @@ const NO_NODE = 'Kubernetes has no ready node, so pods stay Pending.';
 
 export const logCommandOf = (taskId: string): string => `dcos task log --completed ${quote(taskId)} stderr`;
 
+/** Kubernetes keeps a StatefulSet's pods until their Node is deleted, so that none runs twice. */
+export function explainUnreachable(names: readonly string[]): string {
+  const [first = ''] = names;
+  if (names.length === 1) {
+    return [
+      `The Node ${first} is unreachable, and may still run pods.`,
+      `Once you know that its host is off, this frees a StatefulSet’s pods: dcos kubectl delete node ${quote(first)}`,
+    ].join('\n');
+  }
+
+  const more = names.length > HOSTS_SHOWN_MAX ? ` and ${names.length - HOSTS_SHOWN_MAX} more` : '';
+  return [
+    `The Nodes ${names.slice(0, HOSTS_SHOWN_MAX).join(', ')}${more} are unreachable, and may still run pods.`,
+    'For each whose host you know to be off, this frees a StatefulSet’s pods: dcos kubectl delete node NAME',
+  ].join('\n');
+}
+
+/** What is known of dead hosts. */
+interface Silences {
+  /** The names of Nodes. */
+  readonly unreachable: readonly string[];
+  readonly stalled: readonly MarathonTask[];
+}
+
 /**
  * Tells the operator why no node is ready.
  * @param node the app of the first node, or `null` if Marathon has none
  */
-export function explainMissingNode(controlPlane: string, node: ShownApp | null): string {
+export function explainMissingNode(
+  controlPlane: string,
+  node: ShownApp | null,
+  { unreachable, stalled }: Silences = { unreachable: [], stalled: [] },
+): string {
   if (node === null || node.instances === 0) {
     return [
       NO_NODE,
@@ -28,8 +57,14 @@ export function explainMissingNode(controlPlane: string, node: ShownApp | null):
     ].join('\n');
   }
 
-  const failures = failuresOf(node);
+  if (stalled.length > 0)
+    return [NO_NODE, `${describeStalled(stalled)}.`, deadHostAdvice(stalled)].join('\n');
+
   const [task] = liveTasksOf(node);
+  // A Node has the name of its host.
+  if (task?.state === 'TASK_RUNNING' && unreachable.includes(task.host.toLowerCase())) return NO_NODE;
+
+  const failures = failuresOf(node);
   if (task !== undefined) {
     const state = `The first node is starting on ${task.host}. For its log, run: dcos task log ${quote(task.id)} stderr`;
     return [NO_NODE, ...failures, state].join('\n');

@@ -15,6 +15,7 @@ const task = (id: string, state: string, version = 'v2'): MarathonTask => ({
   id,
   state,
   host: 'a',
+  slaveId: 'S1',
   ports: [1],
   version,
 });
@@ -28,7 +29,12 @@ async function deploying({ hasWorked = true } = {}) {
   const watch = watchApp(
     {
       read: async () => (isAway ? Promise.reject(new Error('no answer')) : app),
-      wipeCommand: (id) => `wipe ${id}`,
+      findStalled: async (tasks) => tasks.filter(({ id }) => id === 'stalled'),
+      deadHostCommands: async () => ({
+        deactivate: (id) => `deactivate ${id}`,
+        reactivate: (id) => `reactivate ${id}`,
+        wipe: (id) => `wipe ${id}`,
+      }),
       ask: async () => ({ state: 'silent', why: 'no answer' }),
       logAdvice: () => 'See stderr.',
       queueAdvice: 'See the queue.',
@@ -162,7 +168,18 @@ test('an old task that does not end comes with the way to wipe it', async () => 
   const { look } = await deploying();
   const tasks = [task('old', 'TASK_RUNNING', 'v1')];
   expect(await look({ tasks })).toMatchObject({ why: expect.not.stringContaining('wipe') });
-  expect(await look({ tasks }, MINUTE_MS)).toMatchObject({ why: expect.stringContaining('run: wipe old') });
+  expect(await look({ tasks }, MINUTE_MS)).toMatchObject({
+    why: expect.stringContaining('run: deactivate S1 && wipe old'),
+  });
+});
+
+test('a task that stages on a silent host comes with the steps, also after a failure', async () => {
+  const { look, fail } = await deploying();
+  const tasks = [task('stalled', 'TASK_STAGING')];
+  const steps = expect.stringMatching(/run: deactivate S1 && wipe stalled\n.*run: reactivate S1$/);
+
+  expect(await look({ tasks })).toMatchObject({ state: 'silent', why: steps });
+  expect(await fail('Agent was removed', tasks, 'TASK_GONE')).toMatchObject({ exit: { report: steps } });
 });
 
 test('a task that cannot be reached is a risk, also if the router has chosen it and nobody answers', async () => {
@@ -179,7 +196,10 @@ test('a task that cannot be reached is a risk, also if the router has chosen it 
 
   const sighting = await (await deploying()).look({ instances: 2, tasks });
 
-  expect(sighting).toMatchObject({ state: 'silent', restartRisk: expect.stringContaining('run: wipe dead') });
+  expect(sighting).toMatchObject({
+    state: 'silent',
+    restartRisk: expect.stringContaining('run: deactivate S1 && wipe dead'),
+  });
   expect(JSON.stringify(sighting)).not.toContain('wipe living');
 });
 

@@ -1,3 +1,6 @@
+import { once } from 'node:events';
+import { createServer, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { awaitOldSchedulers, explainAbsence } from '../../../src/runtime/dcos/absent-scheduler.ts';
 import { adminRouterRoute } from '../../../src/runtime/http/admin-router.ts';
@@ -8,6 +11,7 @@ import { type AdminRouter, startAdminRouter } from '../../cli/admin-router.ts';
 import { apiOf } from '../../framework/api/api-fixture.ts';
 import { sampleView } from '../../framework/sample-view.ts';
 import { lacks } from '../../needs.ts';
+import { silentPort } from '../../silent-port.ts';
 import { clock, freePorts } from '../../wait.ts';
 
 const EXITED = {
@@ -21,17 +25,24 @@ const failing = (changes: object = {}): object => ({ lastTaskFailure: { ...EXITE
 describe.skipIf(lacks('openssl'))('when no scheduler answers through the Admin Router', () => {
   let scheduler: ApiServer;
   let router: AdminRouter;
+  let agent: Server;
   let statuses: number[];
   let app: object;
   beforeAll(async () => {
     const api = apiOf(sampleView());
     scheduler = await startApiServer(() => api, { listen: '127.0.0.1', port: 0 });
     const upstream = () => statuses.shift() || `http://127.0.0.1:${scheduler.port}`;
-    router = await startAdminRouter('team/etcd', upstream, undefined, (path) =>
+    // The router passes each path that it does not know to this address.
+    agent = createServer(({ url }, response) =>
+      response.writeHead(url === '/agent/living/health' ? 200 : 502).end(),
+    );
+    await once(agent.listen(0, '127.0.0.1'), 'listening');
+    const agentUrl = `http://127.0.0.1:${(agent.address() as AddressInfo).port}`;
+    router = await startAdminRouter('team/etcd', upstream, agentUrl, (path) =>
       path === '/v2/apps/team/etcd' ? { app } : null,
     );
   });
-  afterAll(async () => await Promise.all([router.close(), scheduler.close()]));
+  afterAll(async () => await Promise.all([router.close(), scheduler.close(), once(agent.close(), 'close')]));
 
   /** The router answers with `failures` first, and passes the request on for a 0. Each pause of the client counts as a minute. */
   async function clientOf(changes: object, ...failures: number[]) {
@@ -108,12 +119,32 @@ describe.skipIf(lacks('openssl'))('when no scheduler answers through the Admin R
   test('the advice removes the task of a dead host, and not the standby', async () => {
     const running = { state: 'TASK_RUNNING', host: '127.0.0.1', startedAt: '2020-01-01T00:00:00.000Z' };
     const tasks = [
-      { ...running, id: 'dead', ports: await freePorts(1) },
+      { ...running, id: 'dead', slaveId: 'S1', ports: await freePorts(1) },
       { ...running, id: 'standby', ports: [scheduler.port] },
     ];
     const client = await clientOf({ ...failing(), instances: 2, tasks }, 504);
     await expect(client.view()).rejects.toMatchObject({
-      hint: expect.stringMatching(/dcos marathon task stop --wipe dead$/),
+      hint: expect.stringMatching(/deactivate S1 && dcos marathon task stop --wipe dead\n.*reactivate S1$/),
     });
+  });
+
+  test('a task that stages on a silent host is not waited for', async (context) => {
+    const task = { id: 'new', state: 'TASK_STAGING', host: '127.0.0.1', slaveId: 'S2' };
+    const client = await clientOf(
+      { instances: 2, tasks: [{ ...task, ports: [await silentPort(context)] }] },
+      404,
+    );
+
+    await expect(client.view()).rejects.toMatchObject({
+      message: expect.stringContaining('starting a task on 127.0.0.1, from where no answer comes'),
+      hint: expect.stringContaining('dcos node deactivate S2 && dcos marathon task stop --wipe new'),
+    });
+  });
+
+  test('one whose host is silent only from outside the cluster is waited for', async (context) => {
+    const task = { id: 'new', state: 'TASK_STAGING', host: '127.0.0.1', slaveId: 'living' };
+    const client = await clientOf({ tasks: [{ ...task, ports: [await silentPort(context)] }] }, 404);
+
+    expect((await client.view()).health.state).toBe('healthy');
   });
 });
