@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { VERSION } from '../../src/base/build.ts';
+import { removalAdvice } from '../../src/protocol/delivered-keys.ts';
 import type { JsonObject } from '../../src/runtime/dcos/package-template.ts';
 import { appTemplate } from './app-template.ts';
 import { configSchema } from './config-schema.ts';
@@ -149,7 +150,8 @@ function metadata(): object {
       "The scheduler is deleting the members' data and releasing their resources. DC/OS removes the scheduler " +
       'when it has finished. If there is an archive, it is kept, and the members run until it has every write.\n' +
       'Until then, an install says "Package is already installed". The uninstall waits 20 minutes for a dead agent. ' +
-      'To follow it, run: dcos package install etcd --cli --yes && dcos etcd status',
+      'To follow it, run: dcos package install etcd --cli --yes && dcos etcd status\n' +
+      removalAdvice(),
   };
 }
 

@@ -21,7 +21,16 @@ export interface CommandEntry {
 
 /** The headings of `--help`. Any other command is for daily operation. */
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
-  'Set up on Mesos:': ['init', 'deliver', 'start', 'check', 'permissions', 'move-in', 'uninstall'],
+  'Set up on Mesos:': [
+    'init',
+    'deliver',
+    'start',
+    'check',
+    'permissions',
+    'move-in',
+    'uninstall',
+    'remove-keys',
+  ],
   'Inspect:': ['describe', 'status', 'endpoints', 'space', 'debug', 'diagnostics'],
   'Back up and recover:': ['backup', 'restore', 'recover', 'recovery', 'drill'],
   'Run a process:': ['scheduler', 'proxy', 'run-member', 'control-plane', 'local'],
@@ -158,6 +167,11 @@ export const COMMANDS: readonly CommandEntry[] = [
     load: () => import('./operations/uninstall.ts'),
   },
   {
+    name: 'remove-keys',
+    summary: 'Remove the keys and users that uninstalled services have left on the hosts',
+    load: () => import('./setup/remove-keys.ts'),
+  },
+  {
     name: 'scheduler',
     summary: 'Run the scheduler, which launches and repairs the cluster',
     isService: true,
@@ -199,6 +213,6 @@ export const DCOS_COMMANDS: readonly CommandEntry[] = [
     load: () => import('./dcos/describe.ts'),
   },
   ...COMMANDS.filter(
-    (entry) => entry.isService !== true && !['init', 'deliver', 'start'].includes(entry.name),
+    (entry) => entry.isService !== true && !['init', 'deliver', 'start', 'remove-keys'].includes(entry.name),
   ),
 ];

@@ -6,6 +6,12 @@ export const SERVICE_NAME_FILE = 'service-name';
 export const deliverCommand = (directory = 'DIRECTORY'): string =>
   `etcd-mesos deliver --config ${quote(directory)}`;
 
+export const removalCommand = (directory = 'DIRECTORY'): string =>
+  `etcd-mesos remove-keys --config ${quote(directory)}`;
+
+export const removalAdvice = (directory?: string): string =>
+  `The scheduler's keys and its user stay on its hosts. Once it is gone, run: ${removalCommand(directory)}`;
+
 /** For whoever does not know where the configuration directory is. */
 export const DELIVERY_ADVICE = `To deliver the keys, run this where the configuration directory is: ${deliverCommand()}`;
 

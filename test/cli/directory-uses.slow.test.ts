@@ -112,7 +112,10 @@ const TAKEN = new Map([
   ...each([`backup copy ${archive} s3://bucket/etcd`], { ...KEY, ...TO_COPY, toKeyFile: COPY.keyFile }),
   ...each([`backup copy ${archive} s3://bucket/etcd --decrypt`], { ...KEY, ...TO_COPY }),
   ...each(['proxy', 'proxy status'], PROXY),
-  ...each(['drill list', 'recovery get', 'describe', 'init', 'start', 'deliver', 'backup follow'], {}),
+  ...each(
+    ['drill list', 'recovery get', 'describe', 'init', 'start', 'deliver', 'remove-keys', 'backup follow'],
+    {},
+  ),
 ]);
 const AS_SCHEDULER = ['scheduler', 'check', 'permissions', 'status --direct', 'diagnostics --direct'];
 const paths = below(await programOf())

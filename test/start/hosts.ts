@@ -45,6 +45,21 @@ export async function holdMounts(
   return ['nsenter', `--target=${holder.pid}`, '--mount'];
 }
 
+/** Like {@link holdMounts}, for a host that also sees only its own processes. */
+export async function holdProcesses(
+  context: TestContext,
+  cwd: string,
+  script: string,
+): Promise<readonly string[]> {
+  const withMounts = await holdMounts(context, cwd, script);
+  const unshare = ['unshare', '--pid', '--kill-child', '--mount-proc'];
+  const parent = await isolate([...withMounts, ...unshare, 'sh', '-c', 'echo isolated; exec cat'], cwd);
+  context.onTestFinished(() => void parent.kill('SIGKILL'));
+
+  const pid = readFileSync(`/proc/${parent.pid}/task/${parent.pid}/children`, 'utf8').trim();
+  return ['nsenter', `--target=${pid}`, '--mount', '--pid'];
+}
+
 export const UNITS = '/etc/systemd/system';
 
 /** Returns the commands that write a service's drop-in, as `systemctl edit` does, but without a reload. */

@@ -96,6 +96,28 @@ test('mistakes that no process would exit over are named first, and a new cluste
   expect(succeeded(await start())).toContain('Clients connect to');
 });
 
+test('remove-keys takes the copies only of an uninstalled cluster, whose backups can still be restored', async (context) => {
+  const { init, attempt, run, start } = await openSite(context, onSystemd);
+  const copies = (): Promise<string> => run('find /etc -path "/etc/etcd-*" -type f');
+  await init();
+  succeeded(await start());
+
+  await run('systemctl disable --now etcd-mesos-etcd etcd-proxy-etcd');
+  expect(failed(await attempt('etcd-mesos remove-keys --config etcd --yes'))).toContain('is not uninstalled');
+  expect(await copies()).toContain('/etc/etcd-mesos-etcd/archive.key');
+
+  succeeded(await start());
+  const output = await run('etcd-mesos uninstall --destroy-data --config etcd');
+  const [advice] = /etcd-mesos remove-keys .*/.exec(output) ?? expect.unreachable(output);
+  expect(failed(await attempt('etcd-mesos remove-keys --config /etc/etcd-mesos-etcd --yes'))).toContain(
+    'has no copy',
+  );
+  await run(`${advice} --yes; ${advice}`);
+  expect(await copies()).toBe('');
+
+  expect(succeeded(await start('--bootstrap=restore --yes'))).toContain('Clients connect to');
+});
+
 test('a proxy counts as started only once it works, or if its cluster is away', async (context) => {
   const { init, attempt, run, start, edit } = await openSite(context, onSystemd);
   await init();

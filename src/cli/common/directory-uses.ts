@@ -45,6 +45,7 @@ export const DIRECTORY_USES: Readonly<Record<string, DirectoryUse>> = {
   init: 'whole',
   deliver: 'whole',
   start: 'whole',
+  'remove-keys': 'whole',
   check: 'as-scheduler',
   permissions: 'as-scheduler',
   scheduler: 'as-scheduler',

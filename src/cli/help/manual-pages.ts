@@ -8,6 +8,7 @@ const PAGES: Readonly<Record<string, readonly string[]>> = {
   init: ['docs/install.md'],
   start: ['docs/start.md'],
   deliver: ['docs/keys.md'],
+  'remove-keys': ['docs/uninstall.md'],
   check: ['docs/configure.md'],
   permissions: ['docs/authentication.md'],
   'move-in': ['docs/migrate.md'],

@@ -4,6 +4,8 @@ import { REMOVE_SCHEDULER } from '../../assessment/cluster-status.ts';
 import { readHint, readMessage } from '../../base/message.ts';
 import { commandAnswerSchema } from '../../protocol/api/answers.ts';
 import type { PublishedPlan } from '../../protocol/api/view.ts';
+import { removalAdvice, removalCommand } from '../../protocol/delivered-keys.ts';
+import { knownCircumstances } from '../common/advised-options.ts';
 import { dcosMode, howToRemoveService } from '../common/dcos-mode.ts';
 import { printLine } from '../common/output.ts';
 import { forReader } from '../common/reader.ts';
@@ -70,7 +72,8 @@ async function uninstall(flags: Flags): Promise<void> {
   const hint = readHint(answer);
   printLine(readMessage(answer));
   if (hint !== undefined) printLine(hint);
-  if (flags.wait !== true || !(destroyData || discardUnarchived)) return;
+  if (!(destroyData || discardUnarchived)) return;
+  if (flags.wait !== true) return printLine(await keysAdvice());
 
   const { createSystemClock } = await import('../../runtime/machine/clock.ts');
   const clock = createSystemClock();
@@ -85,6 +88,7 @@ async function uninstall(flags: Flags): Promise<void> {
       for (const line of view.uninstall.skipped) printLine(`not released: ${line}`);
       const [next, ...remains] = await afterUninstall(view.framework.name);
       for (const line of [`the cluster is uninstalled; ${next}`, ...remains]) printLine(line);
+      printLine(await keysAdvice());
       return;
     }
     if (view.uninstall === null) {
@@ -101,6 +105,16 @@ async function afterUninstall(frameworkName: string): Promise<readonly string[]>
   const { retireServices } = await import('../../install/start/retire.ts');
   const { createSystemClock } = await import('../../runtime/machine/clock.ts');
   return (await retireServices(frameworkName, createSystemClock())) ?? [REMOVE_SCHEDULER];
+}
+
+async function keysAdvice(): Promise<string> {
+  const { platformOf } = await import('../../install/setup/platform-name.ts');
+  const { directory } = knownCircumstances();
+  const platform = directory === undefined ? null : platformOf(directory);
+
+  if (platform === 'systemd')
+    return `To remove the services’ copies of the keys, run as root on the scheduler’s host: ${removalCommand(directory)}`;
+  return `${removalAdvice(directory)}${platform === 'marathon' ? ' --marathon URL' : ''}`;
 }
 
 function openStepsOf(plan: PublishedPlan): readonly string[] {

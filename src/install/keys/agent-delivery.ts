@@ -9,6 +9,7 @@ import { removeStep, writeStep } from '../start/steps.ts';
 import { deliveryScriptOf, handOverScriptOf, packCommandOf, SHARED_NOTE } from './agent-scripts.ts';
 import { answersOverSsh, hostOf, runOnAgent } from './agents.ts';
 import type { AgentKeys } from './key-sets.ts';
+import { noteReceiver } from './receivers.ts';
 
 /* Brings one app's keys to its agents, and later takes them from their former owner. */
 
@@ -44,8 +45,13 @@ export async function deliverToAgents(set: AgentKeys, delivery: Delivery): Promi
     say(`+ deliver the keys of ${set.app} to ${agent}`);
     const printed = await runOnAgent(agent, job);
 
-    if (printed === null) failed.push(agent);
-    else if (changesUser || printed.includes(SHARED_NOTE))
+    if (printed === null) {
+      failed.push(agent);
+      continue;
+    }
+
+    await noteReceiver(directory, agent);
+    if (changesUser || printed.includes(SHARED_NOTE))
       await saveDue(directory, set, [...(await dueAgentsOf(directory, set)), agent]);
   }
   return failed;

@@ -4,7 +4,7 @@ import { lineOf, quote } from '../../base/shell-quote.ts';
 import { SERVICE_NAME_FILE } from '../../protocol/delivered-keys.ts';
 import { SHARED_USER } from '../../protocol/member-user.ts';
 import type { AgentKeys } from './key-sets.ts';
-import { userIdOf } from './users.ts';
+import { USER_SHELL, userIdOf } from './users.ts';
 
 /*
  * The shell scripts that run on an agent, as root or with sudo. A delivery takes nothing from the keys' former owner,
@@ -14,7 +14,7 @@ import { userIdOf } from './users.ts';
 /** A delivery prints this line if the keys keep a former owner. */
 export const SHARED_NOTE = 'The former owner keeps the keys until the new task runs.';
 
-const AS_ROOT = 'sudo=sudo; [ "$(id -u)" != 0 ] || sudo=';
+export const AS_ROOT = 'sudo=sudo; [ "$(id -u)" != 0 ] || sudo=';
 
 /** Keeps a name that begins with a dash from being read as an option. */
 const asOperand = (name: string): string => (name.startsWith('-') ? `./${name}` : name);
@@ -32,7 +32,7 @@ export function deliveryScriptOf(set: AgentKeys): readonly string[] {
     `echo ${quote(set.service)} >${SERVICE_NAME_FILE}; user=${quote(set.user)}; ${AS_ROOT}`,
     ...refuseOtherKeys(set),
     'id "$user" >/dev/null 2>&1 ||',
-    `  $sudo useradd -r -u ${userIdOf(set.user)} -K SYS_UID_MAX=65533 -U -s /bin/false "$user"`,
+    `  $sudo useradd -r -u ${userIdOf(set.user)} -K SYS_UID_MAX=65533 -U -s ${USER_SHELL} "$user"`,
     ...installFiles(set),
     ...(set.places ?? []).flatMap(preparePlace),
   ];

@@ -79,6 +79,8 @@ export interface AgentJob {
   /** A command whose output the script reads. */
   readonly input?: string;
   readonly timeoutMs: number;
+  /** Set if its output is not for the operator. */
+  readonly isQuiet?: true;
 }
 
 /** Returns what the script has printed, or says why it has failed and returns `null`. */
@@ -94,6 +96,7 @@ export async function runOnAgent(agent: string, job: AgentJob): Promise<string |
   const words = ['bash', '-c', command, 'bash', agent, job.script.join('\n')];
   const { stdout, failure } = await attempt(words, { timeoutMs: job.timeoutMs });
 
-  for (const line of (failure ?? stdout).split('\n').filter(Boolean)) say(`${agent}: ${line}`);
+  const shown = failure ?? (job.isQuiet ? '' : stdout);
+  for (const line of shown.split('\n').filter(Boolean)) say(`${agent}: ${line}`);
   return failure === null ? stdout : null;
 }

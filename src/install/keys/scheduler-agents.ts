@@ -32,6 +32,10 @@ export async function awaitsAgents(directory: string): Promise<boolean> {
   return (await readChoice(directory))?.agents.length === 0;
 }
 
+export async function readSchedulerAgents(directory: string): Promise<readonly string[]> {
+  return (await readChoice(directory))?.agents ?? [];
+}
+
 /**
  * Replaces the agents that are gone, fills the free places, and limits the scheduler's app once an agent is left out. A
  * pattern that the operator has written stays as it is.

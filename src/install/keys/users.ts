@@ -4,6 +4,8 @@ import { serviceOf, userOf } from '../setup/systemd.ts';
 /** The user that only this app runs as. */
 export const ownUserOf = (app: string): string => userOf(serviceOf('scheduler', app));
 
+export const USER_SHELL = '/bin/false';
+
 /** Neither `useradd` nor systemd hands out these IDs. */
 const FREE_IDS = { first: 60_578, count: 606 };
 
