@@ -1,5 +1,5 @@
 import { lineOf, quote } from '../../base/shell-quote.ts';
-import type { Leftovers } from './leftovers.ts';
+import type { KeyUser, Leftovers } from './leftovers.ts';
 
 /* Looks at what a host has of some leftovers. Its script runs as root, and changes nothing. */
 
@@ -47,7 +47,7 @@ const OWNS_NOTHING = `! findmnt -s "$0" >/dev/null 2>&1 || mountpoint -q "$0" ||
   LC_ALL=C ls -d "$0" 2>&1 | grep -q "No such file" ||
     { own=$(find -H "$0" -maxdepth 3 -uid "$1" -print -quit) && [ -z "$own" ]; }`;
 
-export function surveyScriptOf({ folders, nodeHomes, users, places }: Leftovers): readonly string[] {
+export function surveyScriptOf({ folders, nodeHomes, users }: Leftovers): readonly string[] {
   const paths = folders.map(({ path }) => `${path}/`);
   return [
     `set -e; ${DEFINE_FACT}`,
@@ -64,13 +64,13 @@ export function surveyScriptOf({ folders, nodeHomes, users, places }: Leftovers)
       `  fact node "$home" "$(sha256sum <"$home/${NODE_STATE}/ca.crt" | cut -c -64)"`,
       '  [ ! -e "$home/lock" ] || flock -n "$home/lock" true || fact locked "$home"; fi',
     ]),
-    ...users.flatMap((user) => userLines(user, places, paths)),
+    ...users.flatMap((user) => userLines(user, paths)),
   ];
 }
 
-function userLines(user: string, places: readonly string[], folders: readonly string[]): readonly string[] {
+function userLines({ name, places }: KeyUser, folders: readonly string[]): readonly string[] {
   return [
-    `user=${quote(user)}; if entry=$(getent passwd "$user"); then`,
+    `user=${quote(name)}; if entry=$(getent passwd "$user"); then`,
     '  fact user "$user" "$entry"; uid=$(id -u "$user"); gid=$(id -g "$user")',
     '  if grep -qsE "^Uid:.*[[:space:]]$uid([[:space:]]|$)" /proc/[0-9]*/status; then fact process "$user"; fi',
     '  members=$(getent group "$gid" | cut -d : -f 4); count=$(cut -d : -f 4 /etc/passwd | grep -cx "$gid" || :)',

@@ -39,12 +39,16 @@ export interface NodeHome {
   readonly authority: string;
 }
 
+export interface KeyUser {
+  readonly name: string;
+  /** The backup directories that it has written to. */
+  readonly places: readonly string[];
+}
+
 export interface Leftovers {
   readonly folders: readonly KeyFolder[];
   readonly nodeHomes: readonly NodeHome[];
-  readonly users: readonly string[];
-  /** The backup directories, whose owners must stay. */
-  readonly places: readonly string[];
+  readonly users: readonly KeyUser[];
   /** What stays on every host, and why. */
   readonly notes: readonly string[];
 }
@@ -103,8 +107,10 @@ export async function leftoversOfApps(setup: Setup, apps: readonly App[]): Promi
   return {
     folders,
     nodeHomes: (await Promise.all(uninstalled.filter(isForNodes).map(nodeHomesOf))).flat(),
-    users: [...users.difference(shared)],
-    places: scheduler.places ?? [],
+    users: [...users.difference(shared)].map((name) => ({
+      name,
+      places: delivered.flatMap(({ user, places = [] }) => (user === name ? places : [])),
+    })),
     notes,
   };
 }
@@ -135,7 +141,7 @@ export async function leftoversOfUnits(setup: Setup): Promise<Leftovers> {
   const { directory, options, files } = setup;
   const scheduler = serviceOf('scheduler', options.frameworkName);
   const proxy = serviceOf('proxy', options.frameworkName);
-  const nothing: Leftovers = { folders: [], nodeHomes: [], users: [], places: [], notes: [] };
+  const nothing: Leftovers = { folders: [], nodeHomes: [], users: [], notes: [] };
 
   const platform = await openSystemd(setup, createWaiter(createSystemClock()));
   const { installed } = await platform.inspect(await wantedBy(setup));

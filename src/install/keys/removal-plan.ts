@@ -38,7 +38,7 @@ export async function planRemoval(
     }
 
     verdicts.push(...(await judgeNodeHomes(leftovers.nodeHomes, survey)));
-    verdicts.push(...leftovers.users.flatMap((user) => judgeUser(user, survey.user(user), removed)));
+    verdicts.push(...leftovers.users.flatMap(({ name }) => judgeUser(name, survey.user(name), removed)));
 
     // Both kinds of node may read one folder.
     plan.set(host, [...new Map(verdicts.map((verdict) => [verdict.text, verdict])).values()]);

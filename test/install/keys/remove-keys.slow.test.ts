@@ -197,7 +197,7 @@ test.for(['dcos', 'marathon'])(
       Object.assign(dcos, answer);
       await expect(remove(request)).rejects.toThrow('does not list its apps');
     }
-    dcos.apps = [{ id: '/etcd' }, { id: '/kubernetes' }];
+    dcos.apps = [{ id: runWith === 'dcos' ? '/etcd' : `/${ETCD}` }, { id: '/kubernetes' }];
     await expect(remove(request)).rejects.toThrow('no uninstalled service');
     expect(folders()).toEqual(ALL);
 
