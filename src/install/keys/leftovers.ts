@@ -101,13 +101,15 @@ export async function leftoversOfApps(setup: Setup, apps: readonly App[]): Promi
 
   const others = [...apps, ...sets.filter((set) => !uninstalled.includes(set))];
   const users = new Set(delivered.map(({ user }) => user).filter((user) => user !== 'root'));
-  const shared = new Set(others.map(({ user }) => user ?? '')).intersection(users);
+  const { shared = [], unused = [] } = Object.groupBy(users, (name) =>
+    others.some(({ user }) => user === name) ? 'shared' : 'unused',
+  );
   for (const user of shared) notes.push(`The user ${user} stays, because another app runs as it.`);
 
   return {
     folders,
     nodeHomes: (await Promise.all(uninstalled.filter(isForNodes).map(nodeHomesOf))).flat(),
-    users: [...users.difference(shared)].map((name) => ({
+    users: unused.map((name) => ({
       name,
       places: delivered.flatMap(({ user, places = [] }) => (user === name ? places : [])),
     })),
