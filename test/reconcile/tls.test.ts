@@ -240,6 +240,17 @@ describe('the switch', () => {
     expect(world.command('close').message).toContain('stop serving https');
   });
 
+  it('names its plan as a command also with --force, so that each program can print its own name', () => {
+    const world = worldThatIs('open');
+    world.setOption(true);
+    world.reach('peers');
+
+    const { message, parts } = world.command('close', true);
+
+    expect(message).toContain('even if that interrupts');
+    expect(parts).toContainEqual(expect.objectContaining({ command: 'plan show tls' }));
+  });
+
   it('restarts one member at a time in rounds, and keeps the old scheme until it is closed', () => {
     const world = worldThatIs('open');
     world.setOption(true);

@@ -1,4 +1,4 @@
-import { command, option, optionName, sentences } from '../../base/message.ts';
+import { command, joinMessages, option, optionName, readMessage, sentences } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
@@ -58,7 +58,7 @@ export function applyTlsCommand(
     // Consent is for the command's own change (rule H3).
     else if (isRotating(tls) && verb !== 'rotate-ca') return answer;
     const allowed = tls.change === null ? [] : allow(tls.change, command);
-    return allowed.length === 0 ? answer : done([answer.message, ...allowed].join('; '));
+    return allowed.length === 0 ? answer : done(joinMessages([readMessage(answer), ...allowed], '; '));
   });
 }
 
