@@ -196,6 +196,7 @@ async function followsUninstall({ run, attempt, start, view, platform }: Site, n
   const output = await run(`${platform.program} uninstall --destroy-data --config etcd`);
   if (name === 'Marathon') {
     expect(output).toContain('delete its Marathon app');
+    expect(output).toMatch(/etcd-mesos remove-keys --config \S*etcd --marathon URL/);
     const status = await attempt('etcd-mesos status --json --config etcd');
     expect(status.output).toMatch(/"uninstall": \{[^}]*"done": true/);
   }
