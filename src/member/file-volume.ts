@@ -4,6 +4,7 @@ import * as z from 'zod';
 import { logPosition, slotName } from '../protocol/identifiers.ts';
 import { TARBALL_LAYOUT } from '../protocol/tarball-layout.ts';
 import { DRAFT_SUFFIX, syncDirectory, writeSynced } from './durable-file.ts';
+import { readLogEnd } from './log-end.ts';
 import { isDataEmpty } from './received-data.ts';
 import {
   adoptDraft,
@@ -65,6 +66,8 @@ export function createFileVolume(path: string, options: FileVolumeOptions = {}):
   let walRoot = walPath;
   const directoryOf = (epoch: number) => epochDirectory(root, epoch);
   const dataOf = (epoch: number) => join(directoryOf(epoch), 'data');
+  const walOf = (epoch: number): string =>
+    walRoot === null ? join(dataOf(epoch), 'member', 'wal') : logOf(walRoot, epoch);
   const identityOf = (epoch: number) => join(directoryOf(epoch), 'identity.json');
   const markOf = (epoch: number): string => join(directoryOf(epoch), 'outvoted');
   const readIdentityOf = async (epoch: number) => await readJson(identityOf(epoch), identitySchema);
@@ -121,15 +124,14 @@ export function createFileVolume(path: string, options: FileVolumeOptions = {}):
     dataState: async (epoch) =>
       await io(dataOf(epoch), async () => {
         if (!(await exists(dataOf(epoch)))) return 'absent';
-        if (walRoot === null)
-          return (await holdsLog(join(dataOf(epoch), 'member', 'wal'))) ? 'present' : 'empty';
-        if (!(await isLogOf(walRoot, epoch, await readIdentityOf(epoch)))) return 'absent';
-        return (await holdsLog(logOf(walRoot, epoch))) ? 'present' : 'empty';
+        if (walRoot !== null && !(await isLogOf(walRoot, epoch, await readIdentityOf(epoch))))
+          return 'absent';
+        return (await holdsLog(walOf(epoch))) ? 'present' : 'empty';
       }),
-    isEmpty: async (epoch) => {
-      const log = walRoot === null ? join(dataOf(epoch), 'member', 'wal') : logOf(walRoot, epoch);
-      return await io(dataOf(epoch), async () => await isDataEmpty(dataOf(epoch), log));
-    },
+    isEmpty: async (epoch) =>
+      await io(dataOf(epoch), async () => await isDataEmpty(dataOf(epoch), walOf(epoch))),
+    readLogEnd: async (epoch, signal) =>
+      await io(walOf(epoch), async () => await readLogEnd(walOf(epoch), signal)),
     listFiles: async (epoch) => await io(dataOf(epoch), async () => await listDataFiles(roots(), epoch)),
     readRecoveryFiles: async (epoch) => await io(root, async () => await readRecoveryFiles(roots(), epoch)),
     markDraft: async (draft) => await io(root, async () => await markDraft(roots(), draft)),

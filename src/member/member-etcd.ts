@@ -200,6 +200,7 @@ export class MemberEtcd {
     // Cancel any pending restart, because it would start etcd with the arguments from an earlier order.
     await this.process.stop(STOP_GRACE_MS);
     await this.process.start((hasServed) => {
+      this.#volume.forgetLogEnd();
       this.#setup = setupOf(this.#options.credentials);
       const command = commandOf(this.#options, work, hasServed);
       return { ...command, args: [...command.args, ...this.#flags.used] };
@@ -350,6 +351,8 @@ export class MemberEtcd {
   async #noteEnd({ code, signal, line }: LastExit, decision: ExitDecision): Promise<void> {
     this.#options.log.warn('etcd exited', { code, signal, line, next: decision.kind });
     await this.#volume.readData();
+    // A restart does not wait for this. The backoff soon leaves enough time.
+    void this.#volume.readLogEnd().then(this.#onChange);
     if (decision.kind === 'removed') await this.#volume.markRemoved();
     if (decision.kind !== 'restart') return;
     this.#flags = withoutRejected(this.#flags, line);

@@ -106,6 +106,11 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
     return { ...draft, sequence: board.sequence };
   };
 
+  const openVolume = async (): Promise<void> => {
+    await volume.open();
+    if (isEtcdDown()) await volume.readLogEnd();
+  };
+
   const start = async (signal: AbortSignal): Promise<void> => {
     try {
       await etcd.sweep(signal);
@@ -113,7 +118,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
       ready.reject(error);
       throw error;
     }
-    await volume.open();
+    await openVolume();
     if (credentials !== undefined) await credentials.restoreFiles();
     ready.resolve();
     const { phase, identity, fence, problem } = status();
@@ -144,7 +149,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
         // Keep rechecking an empty volume, because its disk may not have been mounted yet.
         const isOpen = volume.known.trouble === null && volume.known.identity !== null;
         if (isOpen || !isEtcdDown() || signal.aborted) continue;
-        await orders.between(async () => await volume.open());
+        await orders.between(openVolume);
       }
       if (!isEtcdDown()) await notice.awaitLeaving();
       await etcd.close();
@@ -165,7 +170,8 @@ function draftOf(
   { launch, build, warnings, killSelf, freeBytes }: SupervisorOptions,
   { volume, etcd, work, jobs }: Parts,
 ): StatusDraft {
-  const { fence, identity, floor, isEmpty, isOutvoted, trouble, dataTrouble, writeTrouble } = volume.known;
+  const { fence, identity, floor, logEnd, isEmpty, isOutvoted } = volume.known;
+  const { trouble, dataTrouble, writeTrouble } = volume.known;
   const worst = trouble ?? dataTrouble;
   const etcdStatus = etcd.status();
   return {
@@ -181,6 +187,7 @@ function draftOf(
     fence: fence ?? { epoch: 0, generation: 0 },
     identity: identity === null ? null : publicIdentity(identity),
     floor,
+    ...(logEnd !== null && { logEnd }),
     ...(isEmpty && { isEmpty }),
     isOutvoted,
     warnings: [...warnings],

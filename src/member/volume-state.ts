@@ -34,6 +34,8 @@ export interface KnownVolume {
   readonly logSeen: boolean;
   /** Whether the last look has found that a started etcd has no data yet. `false` if that is unknown. */
   readonly isEmpty: boolean;
+  /** The end of the Raft log, or `null` if etcd may have appended to it since it was read. */
+  readonly logEnd: string | null;
   /** The highest Raft log position saved in floor.json. Positions are saved before they are reported (invariant S4). */
   readonly floor: LogPosition | null;
   /** Whether a majority of the voters had other data (rule E9). */
@@ -53,6 +55,7 @@ const NOTHING_KNOWN: KnownVolume = {
   data: 'absent',
   logSeen: false,
   isEmpty: false,
+  logEnd: null,
   floor: null,
   isOutvoted: false,
   trouble: null,
@@ -79,6 +82,7 @@ export class VolumeState {
   readonly #inTurn = createWorkQueue();
   #known = NOTHING_KNOWN;
   #floorStoredAtMs = Number.NEGATIVE_INFINITY;
+  #logReading = new AbortController();
 
   constructor(options: VolumeStateOptions) {
     this.#options = options;
@@ -129,6 +133,24 @@ export class VolumeState {
     this.#note({ isEmpty });
   }
 
+  /** Call only while etcd is not running. Never rejects. */
+  async readLogEnd(): Promise<void> {
+    this.forgetLogEnd();
+    const { identity } = this.#known;
+    if (identity?.started !== true) return;
+
+    const { signal } = this.#logReading;
+    const logEnd = await this.#options.volume.readLogEnd(identity.epoch, signal).catch(() => null);
+    if (!signal.aborted) this.#note({ logEnd });
+  }
+
+  /** Call before the log can change. */
+  forgetLogEnd(): void {
+    this.#logReading.abort();
+    this.#logReading = new AbortController();
+    this.#note({ logEnd: null });
+  }
+
   async listFiles(): Promise<DataFiles> {
     return await this.#options.volume.listFiles(this.#known.identity?.epoch ?? 0);
   }
@@ -172,6 +194,7 @@ export class VolumeState {
   }
 
   async createData(identity: StoredIdentity): Promise<void> {
+    this.forgetLogEnd();
     await this.#inTurn(async () => {
       await this.#options.volume.createData(identity);
       this.#note({ identity, floor: null, logSeen: false, isOutvoted: false });
@@ -190,6 +213,7 @@ export class VolumeState {
   }
 
   async adoptDraft(identity: StoredIdentity): Promise<void> {
+    this.forgetLogEnd();
     await this.#inTurn(async () => {
       await this.#options.volume.adoptDraft(identity);
       const { fence, isOwned } = this.#known;

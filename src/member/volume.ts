@@ -57,6 +57,8 @@ export interface MemberVolume {
   dataState(epoch: number): Promise<'absent' | 'empty' | 'present'>;
   /** Whether etcd has neither a log entry nor any part of a snapshot. */
   isEmpty(epoch: number): Promise<boolean>;
+  /** Returns a text that changes whenever etcd appends to its Raft log, or `null` if there is no log. */
+  readLogEnd(epoch: number, signal: AbortSignal): Promise<string | null>;
   /** Lists what the next start of etcd would find. A file that is gone is no error. */
   listFiles(epoch: number): Promise<DataFiles>;
   /** @param epoch the member's current epoch, or 0 if it has none */

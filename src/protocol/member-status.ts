@@ -132,6 +132,11 @@ export const memberStatusSchema = z.object({
     .nullable(),
   /** The highest Raft log position that this member has ever reported. */
   floor: position.nullable(),
+  /**
+   * Identifies the end of the Raft log on the disk, and changes whenever etcd appends an entry. Absent while etcd runs,
+   * if the log cannot be read, and up to release 0.10.
+   */
+  logEnd: z.string().max(100).optional(),
   etcd: z
     .object({
       version: z.string(),

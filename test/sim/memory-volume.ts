@@ -54,6 +54,7 @@ export interface MemoryDiskOptions {
   readonly dataPresent?: (directory: string) => boolean;
   /** Reports whether that log has an entry, or a snapshot is arriving. */
   readonly hasReceived?: (directory: string) => boolean;
+  readonly logEndOf?: (directory: string) => string | null;
 }
 
 export function createMemoryDisk(options: MemoryDiskOptions = {}): MemoryDisk {
@@ -110,6 +111,11 @@ export function createMemoryDisk(options: MemoryDiskOptions = {}): MemoryDisk {
     isEmpty: async (epoch) => {
       const hasLog = read().data.get(epoch) === 'present';
       return !(options.hasReceived?.(dataDirectory(epoch)) ?? hasLog);
+    },
+    readLogEnd: async (epoch) => {
+      const hasLog = read().data.get(epoch) === 'present';
+      if (options.logEndOf !== undefined) return options.logEndOf(dataDirectory(epoch));
+      return hasLog ? '1/1' : null;
     },
     listFiles: async (epoch) => {
       const hasLog = options.dataPresent?.(dataDirectory(epoch)) ?? read().data.get(epoch) === 'present';

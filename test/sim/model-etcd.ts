@@ -19,6 +19,7 @@ import {
   copyOfData,
   createDataDirectory,
   createRaftGroup,
+  type DatabaseDamage,
   type DataDirectory,
   type Entry,
   type Payload,
@@ -67,8 +68,8 @@ export interface ModelEtcd {
   requireUser(when: RequiresUser): void;
   /** Makes the disk of etcd's log on this host hang, until the returned function is called. */
   hangDisk(host: string): () => void;
-  /** The etcd that runs on this host will reject its database at each further start. Its log stays intact. */
-  spoilDatabase(host: string): void;
+  /** etcd will reject its database on this host at each further start, or accept it again if `damage` is `null`. */
+  spoilDatabase(host: string, damage: DatabaseDamage | null): void;
   readonly peerPorts: PeerPorts;
   /** Must be called whenever the connectivity between hosts changes. */
   networkChanged(): void;
@@ -198,7 +199,6 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
   let requiresUser: RequiresUser = 'no';
   let pids = 1000;
 
-  const spoiled = new WeakSet<EtcdProcess['data']>();
   const peerPorts = createPeerPorts(() => raft.review());
   const reachesPeer = (from: string, to: string): boolean =>
     options.reachable(from, to) && peerPorts.connects(from, to);
@@ -310,7 +310,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         fail(opened.rejection);
         return;
       }
-      if (spoiled.has(opened.data)) {
+      if (opened.data.databaseDamage != null) {
         fail("panic: failed to find database snapshot file (snap: snapshot file doesn't exist)");
         return;
       }
@@ -860,8 +860,9 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         applyHangs();
       };
     },
-    spoilDatabase: (host) => {
-      for (const process of running) if (process.host === host) spoiled.add(process.data);
+    spoilDatabase: (host, damage) => {
+      for (const [key, data] of directories)
+        if (key.startsWith(directoryKey(host, ''))) data.databaseDamage = damage;
     },
     peerPorts,
     networkChanged: raft.review,

@@ -46,6 +46,13 @@ export interface MemberState {
   isLearner: boolean;
 }
 
+/**
+ * Why etcd rejects a database whose log is intact.
+ * - `old`: a salvage can apply the log to it.
+ * - `torn-and-purged`: it cannot be read, and the log begins after the last full backup.
+ */
+export type DatabaseDamage = 'old' | 'torn-and-purged';
+
 /** The content of a member's disk. It survives every kill, and appended entries are never lost. */
 export interface DataDirectory {
   readonly clusterId: string;
@@ -56,6 +63,7 @@ export interface DataDirectory {
   applied: number;
   /** How many entries etcd has dropped from the start of the log. A follower that lacks one gets a snapshot. */
   droppedEntries?: number;
+  databaseDamage?: DatabaseDamage | null;
   /** Set while the snapshot that fills a new member is on its way. */
   isReceiving?: boolean;
   readonly store: KeyStore;

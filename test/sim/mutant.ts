@@ -2,9 +2,11 @@ import type { MesosView } from '../../src/framework/mesos/mesos-view.ts';
 import type { SchedulerSnapshot } from '../../src/framework/view/snapshot.ts';
 import type { Move } from '../../src/protocol/record/move.ts';
 import type { Intent } from '../../src/protocol/record/open-changes.ts';
+import type { Stop } from '../../src/protocol/record/recovery.ts';
 import type { Verdict } from '../../src/reconcile/members/comparison.ts';
 import type { Membership } from '../../src/reconcile/members/membership.ts';
 import type { Draft, DraftSeat, Pass } from '../../src/reconcile/pass.ts';
+import type { MemberFate } from '../../src/reconcile/recovery/fates.ts';
 import type { ScenarioName } from './scenario-names.ts';
 
 /** A bug that can be planted in src. */
@@ -155,7 +157,9 @@ export interface Modules {
   'src/reconcile/recovery/recover.ts': typeof import('../../src/reconcile/recovery/recover.ts');
   'src/reconcile/recovery/situation.ts': { dropsAuthentication(): boolean };
   'src/reconcile/recovery/sources.ts': typeof import('../../src/reconcile/recovery/sources.ts');
-  'src/reconcile/recovery/stops.ts': typeof import('../../src/reconcile/recovery/stops.ts');
+  'src/reconcile/recovery/stops.ts': typeof import('../../src/reconcile/recovery/stops.ts') & {
+    noteLogEnd(pass: Pass, stopped: Record<string, Stop>, member: MemberFate, stop: Stop): Stop;
+  };
   'src/reconcile/cluster/voters.ts': typeof import('../../src/reconcile/cluster/voters.ts');
   'src/reconcile/recovery/write-loss.ts': typeof import('../../src/reconcile/recovery/write-loss.ts');
   'src/reconcile/space/compaction.ts': typeof import('../../src/reconcile/space/compaction.ts');

@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts';
 
-/** Bugs that wait in vain, or not long enough (rules E10 and H14). */
+/** Bugs that wait in vain, or not long enough (rules E10, H14 and H15). */
 export const WAIT_MUTANTS: readonly Mutant[] = [
   {
     name: 'dead-host-waits-long',
@@ -19,6 +19,31 @@ export const WAIT_MUTANTS: readonly Mutant[] = [
     about: 'members that reject their own data are awaited for the whole --volume-timeout',
     scenario: 'waits',
     replace: { 'src/reconcile/recovery/waiting.ts': { keepsRejectingData: () => () => false } },
+  },
+  {
+    name: 'crash-restarts-bound',
+    about: 'each failed start of etcd restarts the loss bound',
+    scenario: 'crash-loop',
+    replace: {
+      'src/reconcile/recovery/stops.ts': { noteLogEnd: () => (_pass, _stopped, _member, stop) => stop },
+    },
+  },
+  {
+    name: 'grown-log-ignored',
+    about: 'a start that nobody has watched is taken to have served nobody, although the log has grown',
+    scenario: 'crash-loop',
+    replace: {
+      'src/reconcile/recovery/stops.ts': {
+        noteLogEnd: (note) => (pass, stopped, member, stop) =>
+          note(pass, stopped, { ...member, status: member.status && { ...member.status, logEnd: '' } }, stop),
+      },
+    },
+  },
+  {
+    name: 'rejected-data-loses-nothing',
+    about: 'a recovery from rejected data may lose nothing, although no disk can return',
+    scenario: 'crash-loop',
+    replace: { 'src/reconcile/recovery/waiting.ts': { allowedLossMs: () => () => 0 } },
   },
   {
     name: 'timeout-permits-loss',

@@ -66,6 +66,7 @@ export type DisasterName = (typeof DISASTER_NAMES)[number];
  * elsewhere takes the places of a cluster that is only cut off. `move-in` disturbs a cut-over from a running etcd.
  * `scale-down` shrinks a cluster with dead members, and goes on with the gap in its names.
  * `waits` has the failures that must not take the long timeouts.
+ * `crash-loop` has databases that a power cut has damaged.
  * `follower` runs `backup follow` on an etcd that is restored and emptied.
  * `spares` has free agents with a firewall, a slow link or maintenance.
  * `slow-store` has an archiver whose store hangs, crawls, fills up and fails, and watches what it holds in etcd.
@@ -79,6 +80,7 @@ export const SCENARIO_NAMES = [
   'harm',
   'cure',
   'waits',
+  'crash-loop',
   'spares',
   'obstacles',
   'damage',

@@ -1,4 +1,5 @@
 import { assert } from '../../src/base/assert.ts';
+import { crashLoopScriptOf } from './crash-loop-run.ts';
 import { describeCrash } from './crash-point.ts';
 import { cureScriptOf } from './cure-run.ts';
 import { damageScriptOf } from './damage-run.ts';
@@ -192,6 +193,7 @@ function scriptOf(
         play({ ...run, disturb: () => inject(run, { lost: 0 }), strike: () => endWithDisaster(run) }),
     };
   }
+  if (scenario === 'crash-loop') return crashLoopScriptOf(seed, chance);
   if (scenario === 'waits') return waitsScriptOf(seed, chance);
   if (scenario === 'cure') return cureScriptOf(seed, chance);
   if (scenario === 'spares') return sparesScriptOf(seed);

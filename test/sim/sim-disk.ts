@@ -53,6 +53,10 @@ export function createSimDisk(etcd: ModelEtcd, observer?: DiskObserver): SimDisk
       path,
       dataPresent: (directory) => etcd.hasData(hostNow(), directory),
       hasReceived: (directory) => etcd.dataUnder(hostNow(), directory).some(hasReceived),
+      logEndOf: (directory) => {
+        const [data] = etcd.dataUnder(hostNow(), directory);
+        return data === undefined ? null : `${data.log.at(-1)?.term ?? 0}/${data.log.length}`;
+      },
     });
     return disk;
   };

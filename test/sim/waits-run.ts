@@ -69,7 +69,7 @@ async function spoilDatabases(stage: Stage): Promise<void> {
   const { world, say } = stage;
   const { majority, survivors } = sceneOf(stage);
   say(`the databases on ${majority.join(', ')} will not survive a power cut`);
-  for (const host of majority) world.etcd.spoilDatabase(host);
+  for (const host of majority) world.etcd.spoilDatabase(host, 'old');
 
   switchOff(stage, [...majority, ...survivors]);
   await world.run(5_000);

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { hostOffOption, unreachableHostsOf } from '../../assessment/outage-status.ts';
+import { hostOffOption, nextStepOf, unreachableHostsOf } from '../../assessment/outage-status.ts';
 import { describeJob } from '../../assessment/recovery-status.ts';
 import { command, readMessage, sentences } from '../../base/message.ts';
 import { quote } from '../../base/shell-quote.ts';
@@ -116,12 +116,15 @@ export async function approve(
   printResult(flags, report, (paint) => renderReport(report, paint));
 }
 
-function resultOfRecovery(id: string, { recovery: { running, last, outlook } }: PublishedView): Result {
+function resultOfRecovery(id: string, view: PublishedView): Result {
+  const { running, last, outlook } = view.recovery;
   if (running?.id === id) {
     const needsOperator = outlook?.state === 'asking' || outlook?.state === 'stuck';
-    return needsOperator
-      ? { isDone: false, text: sentences`the recovery cannot continue: ${readMessage(outlook)}` }
-      : null;
+    if (!needsOperator) return null;
+
+    const { advice, command: next } = nextStepOf(view, outlook);
+    const text = sentences`the recovery cannot continue: ${readMessage(outlook)}. ${advice} ${command(next)}`;
+    return { isDone: false, text };
   }
   if (last?.id !== id)
     return {
@@ -133,7 +136,7 @@ function resultOfRecovery(id: string, { recovery: { running, last, outlook } }: 
   if (last.kind === 'restore') return { isDone: false, text: 'the restore was cancelled' };
   return outlook === null
     ? { isDone: true, text: 'the quorum has returned, so no recovery was needed' }
-    : { isDone: false, text: 'the recovery was cancelled' };
+    : { isDone: false, text: sentences`the recovery was cancelled: see ${command('status')}` };
 }
 
 const JOB_LINE_INTERVAL_MS = 3_000;

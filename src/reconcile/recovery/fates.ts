@@ -4,6 +4,7 @@ import type { Fate } from '../../protocol/recovery/outlook.ts';
 import { consequencesOf } from '../losses.ts';
 import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
 import { isDisabled, isFailing, whyRenumbered } from '../members/failing-launches.ts';
+import { hasRejectedData } from '../members/rejected-data.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import type { MemberView } from '../observation.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, slotsOf, viewOf } from '../pass.ts';
@@ -60,11 +61,13 @@ function fateByStatus(pass: Pass, seat: DraftSeat, status: MemberStatus): Verdic
   if (renumbered !== null) return { fate: 'broken', evidence: renumbered };
   const { volumeTimeoutMs, recovery } = pass.spec;
   const problem = status.problem ?? `etcd cannot run (${phase})`;
+  const damaged: Verdict = { fate: 'present', evidence: `its data is damaged: ${problem}` };
   const isDiskAway = identity === null || dataProblem === 'volume-missing';
   // Rely on `absentMs`, which keeps counting while a crash-looping etcd is briefly `running` after each start.
   if (isFailing(status) && seat.taskEnd === null && seat.absentMs >= volumeTimeoutMs)
     return { fate: 'broken', evidence: problem, ...(isDiskAway && { isPresumed: true }) };
   if (phase === 'running') {
+    if (hasRejectedData(status)) return damaged;
     if (isStuck(pass, seat))
       return { fate: 'present', evidence: 'etcd names a leader but completes no read; its disk may hang' };
     const isLeaderless = status.probe?.leaderId === null;
@@ -84,6 +87,7 @@ function fateByStatus(pass: Pass, seat: DraftSeat, status: MemberStatus): Verdic
     return isAwaited ? { fate: 'ended', evidence } : { fate: 'broken', evidence, isPresumed: true };
   }
   if (seat.paused !== null) return { fate: 'present', evidence: `paused by ${seat.paused.by}` };
+  if (hasRejectedData(status)) return damaged;
   return { fate: 'present', evidence: isDisabled(status) ? problem : 'etcd is stopped' };
 }
 

@@ -27,8 +27,8 @@ import {
   whoMayStillRun,
 } from './lost-quorum.ts';
 import { stoppedAtMsOf } from './stops.ts';
-import { findReturnableDisk, keepsRejectingData, rejectsData } from './waiting.ts';
-import { choicesOf, excessOf } from './write-loss.ts';
+import { allowedLossMs, findReturnableDisk, keepsRejectingData, rejectsData } from './waiting.ts';
+import { bestCaseOf, excessOf } from './write-loss.ts';
 
 export const PAUSED = 'the recovery plan is paused';
 
@@ -44,16 +44,16 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
   const isStarting = fates.some(
     ({ status }) => status !== null && hasUnstartedDraft(pass, status) && status.phase !== 'failed',
   );
-  const [best] = choicesOf(pass, fates);
+  const best = bestCaseOf(pass, fates);
   const isLossless = best?.loss.kind === 'complete';
-  const isGivenUp = (member: MemberFate): boolean => isBeyondRepair(member) || due.includes(member);
+  const isWaitInVain = isLossless || findReturnableDisk(pass, fates) === undefined;
   const isLost = (member: MemberFate): boolean =>
-    isGivenUp(member) || (isLossless && keepsRejectingData(member));
+    isBeyondRepair(member) || due.includes(member) || (isWaitInVain && keepsRejectingData(member));
   if (isStarting || !isQuorumLost(pass, fates, isLost)) {
     const isComplete = fates.every(({ fate }) => fate === 'present');
     const unknown = isComplete && hasFailedToElect(pass) ? unknownMemberOf(pass, fates) : null;
     return unknown === null
-      ? waiting(describeWait(fates, isLossless))
+      ? waiting(describeWait(fates, isWaitInVain))
       : { state: 'asking', message: unknown };
   }
   const contradiction = contradictionOf(pass);
@@ -90,19 +90,18 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
       message: 'the loss bound would pass --auto-reseed-max-loss during the fencing',
     };
   }
-  // The logs have not been read yet. If they do not prove what is expected of them, the wait was cut short in vain.
-  const isEarly = !isQuorumLost(pass, fates, isGivenUp) || findReturnableDisk(pass, fates) !== undefined;
-  const maxLossMs = isEarly ? 0 : pass.spec.recovery.maxLossMs;
+  // The disks have not been read yet, and may not prove what is expected of them.
+  const maxLossMs = allowedLossMs(pass, fates);
   openRecovery(pass, fates, { kind: 'quorum-loss', by: null, choice: best.source, maxLossMs });
   return { state: 'recovering', message: 'starting a recovery' };
 }
 
-function describeWait(fates: readonly MemberFate[], isLossless: boolean): Message {
+function describeWait(fates: readonly MemberFate[], isWaitInVain: boolean): Message {
   const disabled = fates.filter(
     ({ fate, status }) => fate === 'present' && status !== null && isDisabled(status),
   );
   const failing = disabled.find((member) => !rejectsData(member)) ?? disabled[0];
-  if (failing !== undefined && isLossless && rejectsData(failing) && !keepsRejectingData(failing))
+  if (failing !== undefined && isWaitInVain && rejectsData(failing) && !keepsRejectingData(failing))
     return `etcd rejects its data on ${nameOf(failing.seat)}; it is given up after a minute of that`;
   if (failing !== undefined) {
     return sentences`etcd keeps failing on ${nameOf(failing.seat)}; fix the cause before ${optionName('--volume-timeout')} expires, or run ${command('recover')}`;

@@ -18,16 +18,45 @@ export function stoppedAtMsOf(pass: Pass): number | null {
 }
 
 export function noteStops(pass: Pass, outage: Outage, fates: readonly MemberFate[]): void {
-  const quorumAtMs = pass.seen.wallMs - Math.min(...pass.seen.upToDateAgesMs.values());
   const stopped = { ...outage.stopped };
   for (const member of fates) {
     const { id } = member.seat;
-    const known = stopped[id];
-    const stop = stopOf(pass, member, known !== undefined && known.atMs >= quorumAtMs ? known : null);
+    const stop = stopOf(pass, member, unlessRefuted(pass, stopped[id]));
     if (stop === null) delete stopped[id];
-    else stopped[id] = stop;
+    else stopped[id] = noteLogEnd(pass, stopped, member, stop);
   }
   outage.stopped = stopped;
+}
+
+/** A stop from before a member's latest linearizable read is void. */
+function unlessRefuted({ seen }: Pass, stop: Stop | undefined): Stop | null {
+  const quorumAtMs = seen.wallMs - Math.min(...seen.upToDateAgesMs.values());
+  return stop !== undefined && stop.atMs >= quorumAtMs ? stop : null;
+}
+
+/**
+ * A member stores an entry before it helps to acknowledge it. So a stop holds through any number of starts, also those
+ * that nobody has watched, as long as the log has the same end (rule H15). Returns the stop that the log supports.
+ *
+ * That stop is kept under a second key, which names no voter. Earlier releases cannot read a record with a new field.
+ */
+function noteLogEnd(pass: Pass, stopped: Record<string, Stop>, member: MemberFate, stop: Stop): Stop {
+  const { seat, status, hasDisk } = member;
+  if (!hasDisk || status?.logEnd === undefined) return stop;
+
+  const prefix = `${seat.id} with log end `;
+  const key = prefix + status.logEnd;
+  const earlierKey = Object.keys(stopped).find((one) => one.startsWith(prefix)) ?? key;
+  const earlier = unlessRefuted(pass, stopped[earlierKey]);
+  delete stopped[earlierKey];
+
+  if (earlier !== null && earlierKey === key) stopped[key] = earlier;
+  else {
+    // If the log has grown within the stop, etcd has had a leader between two looks.
+    const isBroken = earlier !== null && stop.atMs <= earlier.atMs;
+    stopped[key] = isBroken ? { ...stop, atMs: pass.seen.wallMs } : stop;
+  }
+  return { ...stopped[key] };
 }
 
 /** An operator's approval also vouches for the voters that have no seat. It has named those whose ID is known. */

@@ -15,6 +15,7 @@ import type { MemberFate } from './fates.ts';
 import { earlierDiskChoices } from './old-sources.ts';
 import { disksCoveredBy, isRejected, sourceSeatOf } from './sources.ts';
 import { stoppedAtMsOf } from './stops.ts';
+import { rejectsData } from './waiting.ts';
 
 /* Calculates which acknowledged writes a recovery may lose (invariants S7 and E1). */
 
@@ -117,8 +118,22 @@ function recoveredDisksOf(pass: Pass, recovery: Recovery): readonly DraftSeat[] 
   return intact.flatMap(({ seat }) => seatById(pass, seat) ?? []);
 }
 
-/** Lists the possible sources, best first. The losses assume that the logs turn out to be intact. */
+/** Lists the possible sources, best first. Their losses do not rely on a disk that etcd rejects. */
 export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryChoice[] {
+  return listChoices(pass, fates, (member) => !rejectsData(member));
+}
+
+/** Returns the best source, and its loss if every disk can be salvaged. Only a recovery can find that out. */
+export function bestCaseOf(pass: Pass, fates: readonly MemberFate[]): RecoveryChoice | undefined {
+  return listChoices(pass, fates, () => true)[0];
+}
+
+/** @param isReliable whether to count on a disk, unless it is known to be damaged */
+function listChoices(
+  pass: Pass,
+  fates: readonly MemberFate[],
+  isReliable: (member: MemberFate) => boolean,
+): RecoveryChoice[] {
   const { recovery } = pass.record;
   const logOf = ({ seat }: MemberFate) => recovery?.members.find((member) => member.seat === seat.id)?.log;
   const readable = fates
@@ -128,7 +143,7 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
   const intact = usable.filter(
     (member) => (member.isElsewhere || member.status?.dataProblem === null) && logOf(member)?.damage == null,
   );
-  const disks = intact.map(({ seat }) => seat);
+  const disks = intact.filter(isReliable).map(({ seat }) => seat);
   const revision = archiveEndOf(pass)?.restorable?.revision ?? null;
   const names = usable.map(({ seat }) => nameOf(seat)).join(', ');
   const onDisk = usable.length === 1 ? `the disk of ${names}` : `the most advanced disk of ${names}`;

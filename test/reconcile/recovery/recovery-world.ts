@@ -33,6 +33,8 @@ export class RecoveryWorld extends SmallWorld {
   readonly terms = new Map<string, string>();
   /** What is wrong with each slot's log. The default is nothing. */
   readonly logDamage = new Map<string, string>();
+  /** The slots whose own data cannot be salvaged. */
+  readonly tornSlots = new Set<string>();
   /** Jobs that do not succeed, keyed by `<kind> <slot>`. */
   readonly faults = new Map<string, 'failed' | 'unusable' | 'wrong-hash'>();
   /** The jobs that the member's disk fails, as `<kind> <slot>`. A draft finds the file altered, and so do its fetchers. */
@@ -185,7 +187,9 @@ export class RecoveryWorld extends SmallWorld {
       }
       const builder = this.members.get(this.record.recovery?.builder?.seat ?? '');
       const isFileAltered = job.kind === 'fetch' && this.diskFaults.has(`write-draft ${builder?.seat.slot}`);
-      const fault = isFileAltered ? 'failed' : this.faults.get(name);
+      const isTorn =
+        job.kind === 'build' && job.source.kind === 'disk' && this.tornSlots.has(member.seat.slot);
+      const fault = isTorn ? 'unusable' : isFileAltered ? 'failed' : this.faults.get(name);
       const outcome =
         fault === 'failed' || fault === 'unusable'
           ? { state: fault, problem: 'broken by the test', result: null }

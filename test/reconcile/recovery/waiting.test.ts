@@ -33,6 +33,10 @@ const OTHER_CAUSES: readonly string[] = [
 /** A power cut has left two members whose etcd exits at every start. */
 class FailingWorld extends RecoveryWorld {
   line = '';
+  /** Absent from the status of a supervisor of release 0.10. */
+  logEnd: string | undefined = '2/100';
+  /** Whether the failing members are in the moment after a start. */
+  isStarting = false;
 
   failWith(line: string, slots: readonly string[] = ['etcd-1', 'etcd-2']): this {
     this.line = line;
@@ -43,10 +47,95 @@ class FailingWorld extends RecoveryWorld {
 
   protected override status(member: SmallMember): MemberStatus {
     const status = super.status(member);
-    if (member.phase !== 'backing-off' || status.etcd === null) return status;
-    return { ...status, etcd: { ...status.etcd, lastExit: { code: 2, signal: null, line: this.line } } };
+    const down = member.phase === 'running' ? status : { ...status, logEnd: this.logEnd };
+    if (member.phase !== 'backing-off' || status.etcd === null) return down;
+
+    const exited = {
+      problem: `etcd exited with code 2: ${this.line}`,
+      etcd: { ...status.etcd, lastExit: { code: 2, signal: null, line: this.line } },
+    };
+    return this.isStarting ? { ...status, ...exited, phase: 'running' } : { ...down, ...exited };
+  }
+
+  loop(durationMs: number): void {
+    for (let doneMs = 0; doneMs < durationMs; doneMs += 5_000) {
+      this.run(4_000);
+      this.isStarting = this.record.recovery === null;
+      this.run(1_000);
+      this.isStarting = false;
+    }
   }
 }
+
+describe('the only member, whose database is torn', () => {
+  function tornWorld(): FailingWorld {
+    const world = new FailingWorld({ size: 1, hasArchive: true }).failWith('fatal error: fault', ['etcd-0']);
+    world.tornSlots.add('etcd-0');
+    return world;
+  }
+
+  test('is recovered unasked, because starts that leave the end of the log unchanged do not restart the bound', () => {
+    const world = tornWorld();
+
+    world.loop(100_000);
+
+    expect(world.report).toMatchObject({
+      by: null,
+      result: { sourceSeat: null, loss: { kind: 'possible' } },
+    });
+  });
+
+  test('keeps its bound through restarts of the scheduler and the supervisor', () => {
+    const world = tornWorld();
+
+    world.loop(20_000);
+    world.restartScheduler(30_000);
+    world.loop(10_000);
+    world.restartSupervisor('etcd-0');
+    world.loop(100_000);
+
+    expect(world.report).toMatchObject({ by: null, result: { loss: { kind: 'possible' } } });
+  });
+
+  test('has served if its log has grown, even if no scheduler saw it run', () => {
+    const world = tornWorld();
+
+    world.loop(20_000);
+    world.run(1_000);
+    world.restartScheduler(30_000);
+    world.logEnd = '3/101';
+    world.loop(100_000);
+
+    expect(world.last?.outlook).toMatchObject({
+      state: 'asking',
+      message: expect.stringMatching(/^up to 5\ds/),
+    });
+  });
+
+  test('may have served at each start if its supervisor does not report the end of the log', () => {
+    const world = tornWorld();
+    world.logEnd = undefined;
+
+    world.loop(100_000);
+
+    expect(world.last?.outlook).toMatchObject({
+      state: 'asking',
+      message: expect.stringMatching(/^up to 1m/),
+    });
+  });
+
+  test('is shown as damaged, and the preview promises only what the archive can keep', () => {
+    const world = tornWorld();
+
+    world.loop(30_000);
+    world.run(1_000);
+    expect(world.last?.outlook?.members[0]?.evidence).toMatch(/^its data is damaged: .*fatal error: fault/);
+    expect(world.last?.outlook?.choices.map(({ loss }) => loss.kind)).not.toContain('complete');
+
+    expect(world.approve().outcome).toBe('done');
+    world.untilEpoch(2);
+  });
+});
 
 describe('a majority that cannot start', () => {
   test.each(REJECTIONS)('is recovered after a minute if its logs prove that nothing is lost: %s', (line) => {
@@ -70,16 +159,29 @@ describe('a majority that cannot start', () => {
     expect(world.last?.outlook?.state).toBe('waiting');
   });
 
-  test('loses nothing before --volume-timeout if its logs turn out to be damaged', () => {
+  test('may lose --auto-reseed-max-loss at once if its logs turn out to be damaged, and no disk can return', () => {
     const world = new FailingWorld().failWith('discovery failed: walpb: crc mismatch');
     world.logDamage.set('etcd-1', 'crc mismatch').set('etcd-2', 'crc mismatch');
 
-    world.run(world.spec.volumeTimeoutMs - 2_000);
-    expect(world.record.epoch.number).toBe(1);
-    expect(world.last?.outlook?.state).toBe('asking');
+    world.run(70_000);
 
+    expect(world.report).toMatchObject({ by: null, result: { loss: { kind: 'possible' } } });
+  });
+
+  test('loses nothing while a missing disk may return', () => {
+    const world = new FailingWorld({ hasArchive: true }).failWith('discovery failed: walpb: crc mismatch');
+    world.logDamage.set('etcd-1', 'crc mismatch');
+    const { agentId } = world.seat('etcd-0');
+    world.end('etcd-0', 'ended');
+    world.offered.clear();
+
+    world.run(2 * world.spec.volumeTimeoutMs);
+    expect(world.record.epoch.number).toBe(1);
+    expect(world.last?.outlook?.message).toMatch(/only 0s may be lost/);
+
+    world.agentsGone.add(agentId);
     world.untilEpoch(2);
-    expect(world.report?.result?.loss.kind).toBe('possible');
+    expect(world.report?.by).toBeNull();
   });
 
   test('is rebuilt from the disk that etcd accepts, if the logs are equal', () => {

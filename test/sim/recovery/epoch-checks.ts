@@ -282,7 +282,9 @@ export class EpochChecks {
       writes: this.#writes,
       runningHosts: voters.map(({ host }) => host),
       vouchedHosts: this.vouchedHosts,
-      disks: disks.map((data) => storeAt(data, data.log.length)),
+      disks: disks
+        .filter(({ databaseDamage }) => databaseDamage !== 'torn-and-purged')
+        .map((data) => storeAt(data, data.log.length)),
       archivedRevision: archivedRevision ?? 0,
       reachableRevision: await this.#options.reachableRevision(oldId),
       request: this.#request,

@@ -59,6 +59,8 @@ export function createModelData({
       signal.throwIfAborted();
       const data = dataOf(epoch);
       if (data === undefined) throw new SalvageError('damaged', 'the log is missing');
+      if (data.databaseDamage === 'torn-and-purged')
+        throw new SalvageError('damaged', 'the database is torn');
       const committed = storeAt(data, data.commit);
       const store = extent === 'committed' ? committed : storeAt(data, data.log.length);
       return { bytes: await databaseOf(store), committedRevision: BigInt(committed.revision) };
