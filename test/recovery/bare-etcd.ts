@@ -44,7 +44,7 @@ export interface BareHost {
   member(name: string): Promise<BareMember>;
   /** Resolves once the member serves clients. `flags` override the defaults. */
   start(member: BareMember, cluster: readonly BareMember[], flags?: readonly string[]): Promise<BareEtcd>;
-  salvage(disk: DiskPaths, options?: Partial<SalvageOptions>): Promise<Salvaged>;
+  salvage(disk: DiskPaths, options?: Partial<SalvageOptions>, run?: typeof salvageDisk): Promise<Salvaged>;
 }
 
 export const NEW_CLUSTER = '--initial-cluster-state=new';
@@ -66,9 +66,9 @@ export async function withBareHost<T>(binary: EtcdBinary, use: (host: BareHost) 
       },
       start: async (member, cluster, flags = []) =>
         await startEtcd(binary, member, { cluster, flags, started }),
-      salvage: async (disk, options) => {
+      salvage: async (disk, options, run = salvageDisk) => {
         const output = options?.output ?? path.join(directory, 'salvaged.db');
-        const result = await salvageDisk({
+        const result = await run({
           disk,
           output,
           // The paths of Mesos volumes are longer than a socket path may be.

@@ -1,8 +1,20 @@
-import { truncateSync } from 'node:fs';
+import { globSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { resultOf } from './clients.ts';
-import { startRecoveryTrial } from './trial.ts';
+import type { Seat } from '../../src/protocol/record/seat.ts';
+import { PHASE_MS_MAX } from '../production/trial.ts';
+import { until } from '../wait.ts';
+import { keysOf, resultOf, TRIAL_NAME, withClient } from './clients.ts';
+import { type RecoveryTrial, startRecoveryTrial } from './trial.ts';
+
+const PAGE_BYTES = 4096;
+
+const databaseOf = (trial: RecoveryTrial, seat: Seat): string =>
+  join(trial.volumeOf(seat), 'epoch-1/data/member/snap/db');
+
+function overwrite(file: string, from: number, to?: number): void {
+  writeFileSync(file, readFileSync(file).fill(0, from, to));
+}
 
 test('after a power cut that two databases do not survive, the logs bring every write back unasked', async (context) => {
   const trial = await startRecoveryTrial(context);
@@ -14,7 +26,7 @@ test('after a power cut that two databases do not survive, the logs bring every 
   const held = await trial.heldRevision(leader);
 
   await hosts.powerOff(leader, ...damaged);
-  for (const seat of damaged) truncateSync(join(trial.volumeOf(seat), 'epoch-1/data/member/snap/db'));
+  for (const seat of damaged) truncateSync(databaseOf(trial, seat));
   await hosts.powerOn(leader, ...damaged);
 
   await expect
@@ -24,4 +36,48 @@ test('after a power cut that two databases do not survive, the logs bring every 
   const report = await trial.recovered(2);
   expect([report.by, resultOf(report).loss.kind]).toEqual([null, 'complete']);
   await clients.expectReportedLoss(report, held);
+});
+
+test('if all three databases are torn, a log and a full backup bring every write back unasked', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  trial.start('--archive', trial.archive, '--auto-reseed-max-loss=0s');
+  const clients = await trial.startClients();
+  const seats = await trial.members();
+  const held = await trial.heldRevision(...seats);
+
+  await trial.hosts.powerOff(...seats);
+  overwrite(databaseOf(trial, seats[0]), 2 * PAGE_BYTES);
+  overwrite(databaseOf(trial, seats[1]), 0, 2 * PAGE_BYTES);
+  truncateSync(databaseOf(trial, seats[2]), 3 * PAGE_BYTES);
+  await trial.hosts.powerOn(...seats);
+
+  const { choices } = await until('all three to be called damaged', PHASE_MS_MAX, async () => {
+    const { outlook } = (await trial.scheduler().view()).recovery;
+    return outlook?.members.every(({ evidence }) => evidence.startsWith('its data is damaged')) && outlook;
+  });
+  expect(choices.map(({ loss }) => loss.kind)).not.toContain('complete');
+
+  const report = await trial.recovered(2);
+  expect([report.by, resultOf(report).loss.kind]).toEqual([null, 'complete']);
+  await clients.expectReportedLoss(report, held);
+});
+
+test('the only member is recovered unasked from the archive, if its database and its log are torn', async (context) => {
+  const trial = await startRecoveryTrial(context, { agents: 1 });
+  // Less than the crash loop lasts.
+  trial.start('--archive', trial.archive, '--cluster-size=1', '--auto-reseed-max-loss=45s');
+  const [seat] = (await trial.settled('one member')).record.seats as [Seat];
+  const key = `${TRIAL_NAME}/archived`;
+  await withClient(seat, (client, signal) => client.put(key, 'kept', signal));
+  await trial.awaitArchived(await trial.heldRevision(seat));
+
+  await trial.hosts.powerOff(seat);
+  overwrite(databaseOf(trial, seat), 2 * PAGE_BYTES);
+  for (const segment of globSync(join(trial.volumeOf(seat), 'epoch-1/**/*.wal')))
+    overwrite(segment, 200, 210);
+  await trial.hosts.powerOn(seat);
+
+  const report = await trial.recovered(2);
+  expect(report).toMatchObject({ by: null, result: { sourceSeat: null, loss: { kind: 'possible' } } });
+  expect((await keysOf(trial.record().seats[0] as Seat)).get(key)).toBe('kept');
 });

@@ -1,13 +1,16 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { readdir, readFile, rename, stat, symlink, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rename, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { hashKv } from '../../src/backup/backend/hash-kv.ts';
 import type { Clock, Processes } from '../../src/base/ports.ts';
+import { createStreamClient } from '../../src/etcd/stream-client.ts';
 import { createProcesses } from '../../src/runtime/machine/processes.ts';
 import { databaseOf, readDiskLog, snapDirectoryOf } from '../../src/runtime/recovery/member-disk.ts';
+import { replayOnBackup } from '../../src/runtime/recovery/salvage-disk.ts';
 import { lookUp } from '../backup/backend-content.ts';
 import { runCli } from '../cli/run-cli.ts';
+import { endpointAt } from '../member-access.ts';
 import { etcdBinaries } from '../real-etcd/binaries.ts';
 import { openSmallDisk } from '../small-disk.ts';
 import { clock, until } from '../wait.ts';
@@ -120,6 +123,31 @@ for (const binary of etcdBinaries()) {
       const { backend, revision } = await host.salvage(etcd);
       expect(revision).toBe(3n);
       expect(await lookUp(backend, Buffer.from('accepted'))).not.toBeNull();
+    });
+
+    check('applies the log to a backup in several batches, if the database is gone', async (host) => {
+      const { etcd, crash } = await startWithLaggingDatabase(host);
+      const output = path.join(host.directory, 'backup.db');
+      await etcd.keys.put('before', '1', soon());
+      const stream = createStreamClient(endpointAt(etcd.clientUrl), clock);
+      await writeFile(output, stream.snapshot(soon())).finally(() => stream.close());
+
+      await etcd.post('lease/grant', { ID: 7, TTL: 600 });
+      await etcd.post('auth/user/add', { name: 'late', password: 'secret' });
+      for (let count = 0; count < 36; count += 1) {
+        await etcd.keys.put('large', String(count).padEnd(1_000_000, 'x'), soon());
+        if (count === 20) await etcd.client.compact('20', true, soon());
+      }
+      const live = await etcd.client.hashKv('0', soon());
+      const { revision } = await etcd.client.status(soon());
+      await crash();
+      await rm(databaseOf(etcd));
+
+      const { backend } = await host.salvage(etcd, { output }, replayOnBackup);
+
+      expect([backend.revision, (await hashKv(backend)).hash]).toEqual([BigInt(revision), live.hash]);
+      expect(await Array.fromAsync(backend.leases())).toMatchObject([{ id: 7n }]);
+      expect(backend.authRevision).toBeGreaterThan(1n);
     });
 
     check('applies or omits an uncommitted tail that removes the member itself', async (host) => {

@@ -12,7 +12,12 @@ const LONG_MS = 900_000;
 /** The minute of rejections, and the work that follows. */
 const HEALED_WITHIN_MS = 120_000;
 
-const COURSES: readonly ((stage: Stage) => Promise<void>)[] = [loopAlone, loopThroughRestarts, serveUnseen];
+const COURSES: readonly ((stage: Stage) => Promise<void>)[] = [
+  loopAlone,
+  loopThroughRestarts,
+  serveUnseen,
+  returnLate,
+];
 
 export function crashLoopScriptOf(
   seed: number,
@@ -65,6 +70,15 @@ async function serveUnseen(stage: Stage): Promise<void> {
   await world.run(50_000);
 
   await cutPower(stage, hosts, 'torn-and-purged');
+}
+
+/** Nothing proves that the hosts were off, so only a complete recovery needs no approval. */
+async function returnLate(stage: Stage): Promise<void> {
+  const { world, random } = stage;
+  await world.runUntil('a full backup exists', () => world.view()?.archive?.lastFull != null, LONG_MS);
+
+  await cutPower(stage, world.seatHosts(), 'torn', random.between(20_000, 150_000));
+  await expectRecovery(stage);
 }
 
 async function cutPower(

@@ -1,4 +1,4 @@
-import type { SalvageExtent } from '../../src/backup/recovery/build-ports.ts';
+import type { SalvageBase, SalvageExtent } from '../../src/backup/recovery/build-ports.ts';
 import type {
   DraftJob,
   JobWatch,
@@ -14,6 +14,7 @@ export interface ModelData extends Pick<RecoveryDisk, 'readLog'> {
   salvage(
     epoch: number,
     extent: SalvageExtent,
+    base: SalvageBase,
     watch: JobWatch,
   ): Promise<{ readonly bytes: Uint8Array; readonly committedRevision: bigint }>;
   /** @param snapshot the bytes of the data file, including its trailing hash */
@@ -28,10 +29,10 @@ export function createMemoryRecoveryDisk(disk: MemoryDisk, model: ModelData): Re
       disk.workFiles('read');
       return await model.readLog(epoch, signal);
     },
-    salvage: async (epoch, extent, watch) => {
+    salvage: async (epoch, extent, base, watch) => {
       const file = { bytes: new Uint8Array() };
       disk.workFiles('write').dataFile = file;
-      const { bytes, committedRevision } = await model.salvage(epoch, extent, watch);
+      const { bytes, committedRevision } = await model.salvage(epoch, extent, base, watch);
       file.bytes = Uint8Array.from(bytes);
       return { committedRevision };
     },

@@ -49,9 +49,10 @@ export interface MemberState {
 /**
  * Why etcd rejects a database whose log is intact.
  * - `old`: a salvage can apply the log to it.
+ * - `torn`: it cannot be read, but the log can be applied to the last full backup.
  * - `torn-and-purged`: it cannot be read, and the log begins after the last full backup.
  */
-export type DatabaseDamage = 'old' | 'torn-and-purged';
+export type DatabaseDamage = 'old' | 'torn' | 'torn-and-purged';
 
 /** The content of a member's disk. It survives every kill, and appended entries are never lost. */
 export interface DataDirectory {

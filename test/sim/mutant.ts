@@ -47,6 +47,7 @@ export interface Modules {
   'src/backup/recovery/build.ts': typeof import('../../src/backup/recovery/build.ts');
   'src/backup/archiver/spool-overlay.ts': typeof import('../../src/backup/archiver/spool-overlay.ts');
   'src/backup/recovery/disk-source.ts': {
+    replaceDatabase(error: unknown): Promise<never>;
     withLog(extent: unknown, history: object, ports: unknown): Promise<unknown>;
   };
   'src/backup/recovery/overlap.ts': { shareOf(): Promise<string> };

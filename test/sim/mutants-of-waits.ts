@@ -46,6 +46,14 @@ export const WAIT_MUTANTS: readonly Mutant[] = [
     replace: { 'src/reconcile/recovery/waiting.ts': { allowedLossMs: () => () => 0 } },
   },
   {
+    name: 'torn-database-not-replaced',
+    about: 'an intact log is given up together with its torn database',
+    scenario: 'crash-loop',
+    replace: {
+      'src/backup/recovery/disk-source.ts': { replaceDatabase: () => (error) => Promise.reject(error) },
+    },
+  },
+  {
     name: 'timeout-permits-loss',
     about: 'writes are given up although the disks that hold them have only timed out',
     scenario: 'agents-drained',

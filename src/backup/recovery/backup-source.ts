@@ -3,6 +3,7 @@ import { command, sentences } from '../../base/message.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import type { EtcdBackend } from '../backend/backend.ts';
 import { hasUnknownFormat } from '../backend/backend-error.ts';
+import type { EditableFile } from '../bolt/file-port.ts';
 import { openArchive } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
 import { findAncestry, withoutAncestors } from '../restore/ancestry.ts';
@@ -192,14 +193,23 @@ export async function loadBackup(
   { full, to }: Candidate,
   ports: BackupPorts,
 ): Promise<LoadedBackup> {
+  const copy = await WorkingCopy.openUnchecked(await downloadFull(history, full, ports), ports);
+  const base = copy.backend;
+  if (ports.etcdVersion !== undefined) await checkVersion(base, ports.etcdVersion);
+  return { ...(await history.extend(copy, to)), copy, base };
+}
+
+/** Replaces the work file with a full backup. */
+export async function downloadFull(
+  history: ArchivedHistory,
+  full: Full,
+  ports: BackupPorts,
+): Promise<EditableFile> {
   const file = await ports.emptyFile();
   const onProgress = ({ step, done, total }: RestoreProgress): void =>
     ports.onProgress({ step, doneBytes: done, totalBytes: total });
   await copyFull({ archive: history.archive, onProgress, signal: ports.signal }, full, file);
-  const copy = await WorkingCopy.openUnchecked(file, ports);
-  const base = copy.backend;
-  if (ports.etcdVersion !== undefined) await checkVersion(base, ports.etcdVersion);
-  return { ...(await history.extend(copy, to)), copy, base };
+  return file;
 }
 
 /** Restores one candidate. Rejects unless the data reaches revision `atLeast` and matches the recorded hash. */

@@ -13,6 +13,9 @@ export type JobProgress = NonNullable<JobStatus['progress']>;
 /** Which entries of the write-ahead log to apply: all, or only those that the member knew to be committed. */
 export type SalvageExtent = 'whole-log' | 'committed';
 
+/** What the log is applied to: a copy of the member's database, or the full backup that is in the work file. */
+export type SalvageBase = 'database' | 'backup';
+
 export interface SalvagedBackend {
   /** A private copy of the member's backend with the log applied. Any bytes after the last page are ignored. */
   readonly file: EditableFile;
@@ -21,7 +24,7 @@ export interface SalvagedBackend {
 }
 
 export interface ExaminePorts {
-  readonly salvage: (extent: SalvageExtent) => Promise<SalvagedBackend>;
+  readonly salvage: (extent: SalvageExtent, base?: SalvageBase) => Promise<SalvagedBackend>;
   readonly onProgress: (progress: JobProgress) => void;
   readonly signal: AbortSignal;
 }

@@ -1,13 +1,24 @@
 import { describeError } from '../../base/errors.ts';
 import { command, sentences } from '../../base/message.ts';
+import { hasUnknownFormat } from '../backend/backend-error.ts';
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { revisionOf } from '../log/full.ts';
 import { withoutAncestors } from '../restore/ancestry.ts';
+import { ArchiveStoreError } from '../store/store-port.ts';
 import { ArchivedHistory } from './archived-history.ts';
 import { hasNewerAuth, readAuthState } from './auth-state.ts';
-import { addNewerAuth, candidatesOf, fromBackups, noteShortfall, openHistory } from './backup-source.ts';
+import {
+  addNewerAuth,
+  candidatesOf,
+  downloadFull,
+  fromBackups,
+  noteShortfall,
+  openHistory,
+} from './backup-source.ts';
 import type { BuildPorts, SalvageExtent } from './build-ports.ts';
 import { compareOverlap } from './overlap.ts';
+import { SalvageError } from './salvage-error.ts';
+import { isDamagedContent } from './salvage-plan.ts';
 import { type AddNote, committedData, type SourceData } from './source-data.ts';
 import { isDataError, UnusableSourceError } from './unusable-source.ts';
 import { WorkingCopy } from './working-copy.ts';
@@ -31,14 +42,45 @@ export async function fromDiskAndArchive(ports: BuildPorts, note: AddNote): Prom
   // Open the archive first, so that an unavailable store fails the job before the salvage starts.
   const history = await historyOfDisk(ports, note);
   if (history === null) return await fromDisk('whole-log', ports);
-  const data = await preferLaterBackup(
-    await withLog('whole-log', history, ports, LATER_FULLS_MAX),
-    history,
-    ports,
+  const data = await combine(history, ports).catch(
+    async (error: unknown) => await replaceDatabase(error, history, ports),
   );
   await addNewerAuth(data.copy, history);
   noteShortfall(history, data);
   return data;
+}
+
+async function combine(history: ArchivedHistory, ports: BuildPorts): Promise<SourceData> {
+  return await preferLaterBackup(await withLog('whole-log', history, ports, LATER_FULLS_MAX), history, ports);
+}
+
+/** If `error` shows that the member's data is damaged, tries again with the last full backup in place of its database. */
+async function replaceDatabase(
+  error: unknown,
+  history: ArchivedHistory,
+  ports: BuildPorts,
+): Promise<SourceData> {
+  // A backup that was made from an older one keeps the Raft index of that one.
+  const full = history.ancestry.fulls.findLast(({ document }) => document.madeFrom === null);
+  const isDamage = error instanceof SalvageError ? error.code === 'damaged' : isDamagedContent(error);
+  if (!isDamage || hasUnknownFormat(error) || full === undefined) throw error;
+
+  const salvage: BuildPorts['salvage'] = async (extent) => {
+    await downloadFull(history, full, ports);
+    return await ports.salvage(extent, 'backup');
+  };
+  try {
+    const data = await combine(history, { ...ports, salvage });
+    history.note(`The member’s database is damaged, so its log was applied to full backup ${full.name}.`);
+    return data;
+  } catch (failure) {
+    ports.signal.throwIfAborted();
+    // The job is repeated once the store is back. After any other failure, the next source must get its turn.
+    if (failure instanceof ArchiveStoreError && failure.code !== 'not-found') throw failure;
+
+    const hint = `Its log cannot be applied to full backup ${full.name}: ${describeError(failure)}`;
+    throw new UnusableSourceError('damaged', describeError(error), { hint });
+  }
 }
 
 /** Returns `null` if the archive has nothing usable from the disk's cluster. */

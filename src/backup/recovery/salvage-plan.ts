@@ -33,6 +33,8 @@ export interface SalvagePlan {
   readonly index: number;
   /** The last log index that the member knew to be committed. */
   readonly committedIndex: number;
+  /** Why the log may have had further entries, or `null`. */
+  readonly logDamage: string | null;
 }
 
 /**
@@ -92,7 +94,8 @@ export async function planSalvage(
     signal.throwIfAborted();
     if (await changesData(entry)) entries.push(entry);
   }
-  return { databaseName, backend, entries, index, committedIndex: Math.max(applied, commitIndex) };
+  const committedIndex = Math.max(applied, commitIndex);
+  return { databaseName, backend, entries, index, committedIndex, logDamage: wal.damage };
 }
 
 /** Whether the content of a database or a log caused the error. */

@@ -131,10 +131,10 @@ async function withNewDataFile<T>(
       current.file = withWriteBehind(await disk.createFile());
       return current.file;
     },
-    salvage: async (extent) => {
+    salvage: async (extent, base = 'database') => {
       if (epoch === undefined) throw new JobError('unusable', 'the volume holds no data');
       await close();
-      const { committedRevision } = await disk.salvage(epoch, extent, ports);
+      const { committedRevision } = await disk.salvage(epoch, extent, base, ports);
       current.file = withWriteBehind(await openDataFile(disk));
       return { file: current.file, committedRevision };
     },

@@ -1,5 +1,5 @@
 import type { EditableFile } from '../../backup/bolt/file-port.ts';
-import type { JobProgress, SalvageExtent } from '../../backup/recovery/build-ports.ts';
+import type { JobProgress, SalvageBase, SalvageExtent } from '../../backup/recovery/build-ports.ts';
 import type { DiskLog } from '../../backup/recovery/salvage-plan.ts';
 import type { DataDraft, Job, TrialJob } from '../../protocol/recovery/jobs.ts';
 
@@ -13,12 +13,13 @@ export interface RecoveryDisk {
   /** Reads the write-ahead log of an epoch. A missing or damaged log is reported in the result, not thrown. */
   readLog(epoch: number, signal: AbortSignal): Promise<Omit<DiskLog, 'commitIndex'>>;
   /**
-   * Replaces the data file with a copy of the epoch's database, and applies the log to the copy. Rejects with a
-   * `SalvageError` on failure. The code `damaged` means that a retry cannot succeed.
+   * Applies the epoch's log to `base`, and leaves the result in the data file. Rejects with a `SalvageError` on
+   * failure. The code `damaged` means that a retry cannot succeed.
    */
   salvage(
     epoch: number,
     extent: SalvageExtent,
+    base: SalvageBase,
     watch: JobWatch,
   ): Promise<{ readonly committedRevision: bigint }>;
   /** Replaces the data file with an empty one. */

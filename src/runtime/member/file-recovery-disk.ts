@@ -10,7 +10,7 @@ import { exists } from '../../member/volume-files.ts';
 import { freeBytesAt } from '../machine/free-space.ts';
 import { createLocalFile, editLocalFile } from '../machine/local-file.ts';
 import { type DiskPaths, databaseOf, readDiskLog } from '../recovery/member-disk.ts';
-import { type SalvageOptions, salvageDisk } from '../recovery/salvage-disk.ts';
+import { replayOnBackup, type SalvageOptions, salvageDisk } from '../recovery/salvage-disk.ts';
 import { writeDataDirectory } from '../recovery/write-data-directory.ts';
 
 export interface FileRecoveryDiskOptions {
@@ -56,14 +56,17 @@ export function createFileRecoveryDisk(options: FileRecoveryDiskOptions): Recove
   return {
     freeBytes,
     readLog: async (epoch, signal) => await readDiskLog(diskOf(epoch), signal),
-    async salvage(epoch, extent, { signal, onProgress }) {
+    async salvage(epoch, extent, base, { signal, onProgress }) {
       const disk = diskOf(epoch);
-      await clearDataFile();
-      if (await exists(databaseOf(disk))) requireRoom((await stat(databaseOf(disk))).size, await freeBytes());
       const limit =
         extent === 'committed' ? { upToIndex: (await readDiskLog(disk, signal)).commitIndex } : {};
       const paths = { disk, output: pathOf('dataFile'), scratchDirectory: pathOf('salvage') };
-      return await salvageDisk({ ...paths, ...limit, etcd, processes, clock, signal, onProgress });
+      const salvage = { ...paths, ...limit, etcd, processes, clock, signal, onProgress };
+      if (base === 'backup') return await replayOnBackup(salvage);
+
+      await clearDataFile();
+      if (await exists(databaseOf(disk))) requireRoom((await stat(databaseOf(disk))).size, await freeBytes());
+      return await salvageDisk(salvage);
     },
     async createFile() {
       await clearDataFile();

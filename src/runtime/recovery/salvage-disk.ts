@@ -5,6 +5,7 @@ import { hasUnknownFormat } from '../../backup/backend/backend-error.ts';
 import { checkCopy } from '../../backup/bolt/check-copy.ts';
 import type { JobProgress } from '../../backup/recovery/build-ports.ts';
 import { snapFileName } from '../../backup/recovery/raft-snapshot.ts';
+import { batchesOf, planReplay } from '../../backup/recovery/replay-plan.ts';
 import { SalvageError } from '../../backup/recovery/salvage-error.ts';
 import {
   applyEntries,
@@ -12,7 +13,12 @@ import {
   salvageEnd,
   salvageRequests,
 } from '../../backup/recovery/salvage-etcd.ts';
-import { isDamagedContent, planSalvage, type SalvagePlan } from '../../backup/recovery/salvage-plan.ts';
+import {
+  isDamagedContent,
+  type MemberFiles,
+  planSalvage,
+  type SalvagePlan,
+} from '../../backup/recovery/salvage-plan.ts';
 import { UnusableSourceError } from '../../backup/recovery/unusable-source.ts';
 import type { Clock, Processes } from '../../base/ports.ts';
 import { syncDirectory } from '../../member/durable-file.ts';
@@ -61,20 +67,52 @@ export interface SalvageResult {
  * any other error, trying again may help.
  */
 export async function salvageDisk(options: SalvageOptions): Promise<SalvageResult> {
-  const { disk, output, scratchDirectory, signal } = options;
+  const { disk, output, signal, onProgress } = options;
   await rm(output, { force: true });
+
+  return await withSalvage(options, async (files, upToIndex) => {
+    const plan = await planSalvage(files, upToIndex, signal);
+
+    onProgress?.({ step: 'copying the database', doneBytes: 0, totalBytes: null });
+    const database = path.join(snapDirectoryOf(disk), plan.databaseName);
+    const revision = await writeOutput(
+      plan,
+      options,
+      async (to) => await copyDatabase(database, to, options),
+    );
+
+    return resultOf(plan, revision, isCommitted(plan) ? revision : plan.backend.revision);
+  });
+}
+
+/** Like {@link salvageDisk}, but applies the member's log to the full backup that is at `output`. */
+export async function replayOnBackup(options: SalvageOptions): Promise<SalvageResult> {
+  const { output, signal } = options;
+
+  return await withSalvage(options, async ({ wal }, upToIndex) => {
+    const backup = await openLocalFile(output);
+    const plan = await planReplay(wal, backup, upToIndex, signal).finally(() => backup.close());
+
+    let { revision } = plan.backend;
+    let committedRevision = revision;
+    for (const batch of batchesOf(plan)) {
+      revision = await writeOutput(batch, options, async (to) => await rename(output, to));
+      if (isCommitted(batch)) committedRevision = revision;
+    }
+    return resultOf(plan, revision, committedRevision);
+  });
+}
+
+/** Opens the member's files for `work`, classifies its errors, and removes the scratch directory. */
+async function withSalvage(
+  { disk, scratchDirectory, upToIndex }: SalvageOptions,
+  work: (files: MemberFiles, upToIndex: number) => Promise<SalvageResult>,
+): Promise<SalvageResult> {
   try {
-    return await withMemberFiles(disk, async (files) => {
-      const plan = await planSalvage(files, Number(options.upToIndex ?? Number.POSITIVE_INFINITY), signal);
-      const revision = await writeOutput(plan, options);
-      const isCommitted = plan.entries.every(({ index }) => index <= plan.committedIndex);
-      return {
-        revision,
-        committedRevision: isCommitted ? revision : plan.backend.revision,
-        index: BigInt(plan.index),
-        committedIndex: BigInt(plan.committedIndex),
-      };
-    });
+    return await withMemberFiles(
+      disk,
+      async (files) => await work(files, Number(upToIndex ?? Number.POSITIVE_INFINITY)),
+    );
   } catch (cause) {
     if (hasUnknownFormat(cause)) throw new UnusableSourceError('unsuitable', cause.message, { cause });
     if (!isDamagedContent(cause)) throw cause;
@@ -84,13 +122,32 @@ export async function salvageDisk(options: SalvageOptions): Promise<SalvageResul
   }
 }
 
-/** Returns the revision of the output. */
-async function writeOutput(plan: SalvagePlan, options: SalvageOptions): Promise<bigint> {
-  const { disk, output, etcd, processes, clock, signal, onProgress } = options;
+function isCommitted({ entries, committedIndex }: SalvagePlan): boolean {
+  return entries.every(({ index }) => index <= committedIndex);
+}
+
+function resultOf(plan: SalvagePlan, revision: bigint, committedRevision: bigint): SalvageResult {
+  return {
+    revision,
+    committedRevision,
+    index: BigInt(plan.index),
+    committedIndex: BigInt(plan.committedIndex),
+  };
+}
+
+/**
+ * Returns the revision of the output.
+ * @param placeDatabase puts the database that the plan starts from at the given path
+ */
+async function writeOutput(
+  plan: SalvagePlan,
+  options: SalvageOptions,
+  placeDatabase: (to: string) => Promise<void>,
+): Promise<bigint> {
+  const { output, etcd, processes, clock, signal, onProgress } = options;
   const copy: DiskPaths = { dataDirectory: options.scratchDirectory, logDirectory: null };
-  onProgress?.({ step: 'copying the database', doneBytes: 0, totalBytes: null });
   await resetDirectories(copy);
-  await copyDatabase(path.join(snapDirectoryOf(disk), plan.databaseName), databaseOf(copy), options);
+  await placeDatabase(databaseOf(copy));
   if (plan.entries.length > 0) {
     onProgress?.({ step: 'applying the log', doneBytes: 0, totalBytes: null });
     await completeDirectory(copy, salvageContent(plan), salvageRequests(plan));

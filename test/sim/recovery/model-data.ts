@@ -54,12 +54,15 @@ export function createModelData({
           : { last: { term: String(term), index: String(index) }, damage: null };
       return { reading, clusterId, memberId };
     },
-    salvage: async (epoch, extent, { signal }) => {
+    salvage: async (epoch, extent, base, { signal }) => {
       await clock.sleep(random.between(100, 2_000), signal);
       signal.throwIfAborted();
       const data = dataOf(epoch);
       if (data === undefined) throw new SalvageError('damaged', 'the log is missing');
-      if (data.databaseDamage === 'torn-and-purged')
+      if (
+        data.databaseDamage === 'torn-and-purged' ||
+        (data.databaseDamage === 'torn' && base === 'database')
+      )
         throw new SalvageError('damaged', 'the database is torn');
       const committed = storeAt(data, data.commit);
       const store = extent === 'committed' ? committed : storeAt(data, data.log.length);
