@@ -24,13 +24,14 @@ async function run(
   before: PublishedView | (() => PublishedView),
   report: RecoveryReport = RECOVERY_REPORT,
   preview: Partial<RestorePreview> = {},
+  after = (): PublishedView =>
+    viewWith({ last: { ...report, tookMs: 1, loss: report.result?.loss ?? null } }),
 ): Promise<Omit<CliResult, 'signal'> & { readonly commands: readonly OperatorCommand[] }> {
   const commands: OperatorCommand[] = [];
-  const after = viewWith({ last: { ...report, tookMs: 1, loss: report.result?.loss ?? null } });
   const current = typeof before === 'function' ? before : () => before;
   const server = await startApiServer(
     () =>
-      apiOf(commands.length === 0 ? current() : after, {
+      apiOf(commands.length === 0 ? current() : after(), {
         reports: () => Promise.resolve([report]),
         resolveRestore: async (query) => ({ ...(await NO_RECOVERIES.resolveRestore(query)), ...preview }),
         submit: (command) => {
@@ -120,6 +121,29 @@ describe('recover', () => {
       commands: [{ outage: 'outage-1', source: 'all', hostsOff: ['agent-1'] }],
     });
     expect(JSON.parse(result.stdout)).toEqual(withoutDeletedFiles(RECOVERY_REPORT));
+  });
+
+  test('ends with the next step if the approved recovery needs another approval', async () => {
+    const { id, kind, by, openedAtMs } = RECOVERY_REPORT;
+    const running = { id, kind, by, openedAtMs, attempt: 2, step: 'fetch', jobs: [] };
+    const halted = viewWith({ running, outlook: { ...OUTLOOK, state: 'asking' } });
+    let passes = 0;
+    const after = (): PublishedView => {
+      passes += 1;
+      return { ...halted, counters: { ...halted.counters, passes } };
+    };
+
+    const { code, stderr } = await run(
+      'recover --host-off agent-1 --yes',
+      '',
+      outage,
+      RECOVERY_REPORT,
+      {},
+      after,
+    );
+
+    expect(code).toBe(1);
+    expect(stderr).toMatch(/^the recovery cannot continue: .* recover --host-off agent-1.*\n$/);
   });
 
   test('does not skip an unread archive unless --source says so', async () => {
