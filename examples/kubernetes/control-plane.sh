@@ -238,6 +238,8 @@ fi
 command -v kubectl >/dev/null ||
   printf 'control-plane: kubectl is neither in %s nor in PATH, so new nodes cannot join\n' "$PWD" >&2
 
+node_flags=(--api="https://127.0.0.1:$api_port" --secrets="$secrets" --master="${ETCD_MESOS_MASTER:-}")
+
 start_components() {
   keep_running kube-apiserver --etcd-servers="$etcd_url" --etcd-prefix="$prefix" \
     --secure-port="$api_port" --service-cluster-ip-range="$service_range" --shutdown-send-retry-after \
@@ -269,14 +271,17 @@ start_components() {
     admit_nodes &
     components=($! "${components[@]}")
   fi
+  if [ -n "${ETCD_MESOS_MASTER:-}" ]; then
+    keep_running etcd-mesos control-plane reap-nodes "${node_flags[@]}" &
+    components=($! "${components[@]}")
+  fi
 }
 
 # The keeper is a child of this script itself, so the task lasts until it has removed the node after an uninstall.
 keep_first_node() {
   [ -n "${KUBE_MARATHON_URL:-}" ] && [ -n "${MARATHON_APP_ID:-}" ] || return 0
   [[ $(<config/claim.json) == *'"hasFirstNode":true'* ]] && ! kill -0 "$keeper" 2>/dev/null || return 0
-  etcd-mesos control-plane keep-node --marathon="$KUBE_MARATHON_URL" --app="$MARATHON_APP_ID" \
-    --master="${ETCD_MESOS_MASTER:-}" &
+  etcd-mesos control-plane keep-node --marathon="$KUBE_MARATHON_URL" --app="$MARATHON_APP_ID" "${node_flags[@]}" &
   keeper=$!
 }
 

@@ -29,6 +29,7 @@ read -ra kubelet_args <<<"${KUBE_KUBELET_ARGS:-}"
 read -ra proxy_args <<<"${KUBE_PROXY_ARGS:-}"
 identity=/var/lib/kubelet/pki/kubelet-client-current.pem
 route_mark=171
+task_key=mesos.apache.org/task-id
 # The source of the empty file systems that cover what pods must not see.
 cover=hidden-from-pods
 # The node's programs reach kube-apiserver at this address, wherever it runs. A restart of the kubelet would do too, but
@@ -551,10 +552,12 @@ follow_service() {
   [ "$count" -le "$(wc -l <<<"$ready")" ] || { find_planes && follow_control_plane; }
 }
 
-# A Node that an earlier task has left keeps its labels when the kubelet registers.
-update_labels() {
-  jq --slurpfile wanted "$state/labels.json" '.metadata.labels | with_entries(select(.key | startswith("mesos.apache.org/"))
-    | .value = null) | { metadata: { labels: (. + $wanted[0]) } }' <<<"$node" |
+# A Node that an earlier task has left keeps its labels when the kubelet registers. The annotation lets the control plane
+# delete the Node if this task ends without doing so.
+claim_node() {
+  jq --slurpfile wanted "$state/labels.json" --arg key "$task_key" --arg task "${MESOS_TASK_ID:-}" '.metadata.labels
+    | with_entries(select(.key | startswith("mesos.apache.org/")) | .value = null)
+    | { metadata: { labels: (. + $wanted[0]), annotations: { ($key): $task } } }' <<<"$node" |
     ask_api "$server" "$identity" "/api/v1/nodes/$name" --request PATCH --data @- --output /dev/null \
       --header 'Content-Type: application/merge-patch+json'
 }
@@ -596,7 +599,11 @@ follow_nodes() {
   [ -z "$uid" ] || [ "$uid" = "$current" ] || fail "the Node $name was deleted, so its address range may be given away"
   # The kubelet registers only once, so a Node that was deleted before it was seen here would never come back.
   [ -n "$current" ] || [ $((++misses)) -lt 12 ] || fail "the kubelet has its certificate, but there is no Node $name"
-  [ -n "$uid" ] || { [ -n "$current" ] && update_labels && uid=$current; } || return
+  [ -n "$current" ] || return
+  # A restore can bring back the annotation of an earlier task.
+  owner=$(jq -r --arg key "$task_key" '.metadata.annotations[$key] // ""' <<<"$node") || return
+  [ "$uid $owner" = "$current ${MESOS_TASK_ID:-}" ] || claim_node || return
+  uid=$current
   [ "$network" = routes ] || return 0
   peers=$(jq -r '.items[] | select(.spec.podCIDR) | "\(.metadata.name) \(.spec.podCIDR) \(first(.status.addresses[]?
     | select(.type == "InternalIP").address))"' <<<"$nodes") || return
@@ -633,7 +640,8 @@ inside() {
   done
   kill -TERM -1 || true
   # Without its Node, Kubernetes replaces the pods within about a minute instead of six.
-  [ -z "$uid" ] || ask_api "$server" "$identity" "/api/v1/nodes/$name" --request DELETE --output /dev/null ||
+  [ -z "$uid" ] || ask_api "$server" "$identity" "/api/v1/nodes/$name" --request DELETE --output /dev/null \
+    --header 'Content-Type: application/json' --data "{ \"preconditions\": { \"uid\": \"$uid\" } }" ||
     say "cannot delete the Node $name"
   for _ in {1..10}; do ! grep -qs kubepods /proc/[0-9]*/cgroup || sleep 1; done
 }

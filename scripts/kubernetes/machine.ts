@@ -88,3 +88,15 @@ export function hostOf(name: string, isIsolated: boolean): Host {
   hosts.set(name, host);
   return host;
 }
+
+/** Lets an isolated host reach the private machine's loopback ports at their own addresses, apart from these. */
+export function shareLoopback(name: string, ownPorts: readonly number[]): void {
+  const script = `echo 1 >/proc/sys/net/ipv4/conf/eth0/route_localnet
+    iptables -t nat -F
+    iptables -t nat -A OUTPUT -p tcp -m multiport --dports ${ownPorts.join()} -j RETURN
+    iptables -t nat -A OUTPUT -p tcp -d 127.0.0.0/24 -j NETMAP --to 198.19.0.0/24
+    iptables -t nat -A POSTROUTING -o eth0 -j MASQUERADE`;
+  const [program = '', ...args] = hostOf(name, true).enter;
+
+  execFileSync(program, [...args, 'sh', '-ec', script]);
+}

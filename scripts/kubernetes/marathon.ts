@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import path from 'node:path';
 import type { Logger } from '../../src/base/ports.ts';
+import { hasPort, rangesOf } from '../../src/framework/placement/resources.ts';
 import { basicHeaders } from '../../src/mesos/credentials.ts';
 import { createFixedMasterSource } from '../../src/mesos/master-source.ts';
 import { type ConnectionEvent, SchedulerConnection } from '../../src/mesos/scheduler-connection.ts';
@@ -10,7 +11,7 @@ import { createSystemClock } from '../../src/runtime/machine/clock.ts';
 import { createSystemRandom } from '../../src/runtime/machine/random.ts';
 import type { MesosLogin } from '../../src/runtime/trial/local-up.ts';
 import { IMAGE } from './image.ts';
-import { HUB_ADDRESS, hostOf } from './machine.ts';
+import { HUB_ADDRESS, hostOf, shareLoopback } from './machine.ts';
 
 /*
  * Marathon's side towards Mesos, inside private-machine.sh. It runs the command of an app as a Mesos task, with Marathon's
@@ -30,7 +31,8 @@ export interface App {
   readonly taskKillGracePeriodSeconds: number;
   readonly env: Readonly<Record<string, string>>;
   readonly fetch: readonly { readonly uri: string }[];
-  readonly portDefinitions: readonly { readonly name: string }[];
+  readonly requirePorts?: boolean | undefined;
+  readonly portDefinitions: readonly { readonly name: string; readonly port: number }[];
   readonly container: { readonly volumes?: readonly { readonly containerPath: string }[] };
 }
 
@@ -61,11 +63,17 @@ export interface Task {
   kill(): Promise<ReceivedTaskStatus>;
 }
 
+export interface LaunchOptions {
+  /** Whether the host has a network of its own, as that of a node must. */
+  readonly isolated?: boolean;
+  readonly id?: string;
+}
+
 export interface Marathon {
   /** The master's address for tasks with a network of their own. */
   readonly masterAddress: string;
-  /** Starts a task on the agent of this name, and waits until it runs. An isolated task is a node. */
-  launch(app: App, hostname: string, options?: { readonly isolated: boolean }): Promise<Task>;
+  /** Starts a task on the agent of this name, and waits until it runs. */
+  launch(app: App, hostname: string, options?: LaunchOptions): Promise<Task>;
   close(): Promise<void>;
 }
 
@@ -112,8 +120,11 @@ export function startMarathon(options: MarathonOptions): Marathon {
   });
   return {
     masterAddress: `${HUB_ADDRESS}:${new URL(options.masterUrl).port}`,
-    launch: async (app, hostname, { isolated } = { isolated: false }) => {
-      const id = `${partsOf(app.id).join('_')}.${randomUUID()}`;
+    launch: async (
+      app,
+      hostname,
+      { isolated = false, id = `${partsOf(app.id).join('_')}.${randomUUID()}` } = {},
+    ) => {
       const [started, ended] = [Promise.withResolvers(), Promise.withResolvers<ReceivedTaskStatus>()];
       const launch: Launch = { app, hostname, isolated, started, ended, ports: null };
       launches.set(id, launch);
@@ -169,13 +180,17 @@ function subscribe({ masterUrl, login }: MarathonOptions, onEvent: (event: Conne
 const partsOf = (appId: string): readonly string[] => appId.split('/').filter((part) => part !== '');
 const quoted = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
 
-/** Chooses ports at random, as Marathon does. Returns `null` if the offer is too small for the app. */
+/** Chooses ports at random, as Marathon does, unless the app requires some that the agent offers. Returns `null` if the offer is too small for the app. */
 function portsFor(app: App, { resources }: Offer): readonly number[] | null {
   const offered = (name: string) => resources.find((resource) => resource.name === name);
   const count = app.portDefinitions.length;
-  const range = offered('ports')?.ranges?.range.find(({ begin, end }) => end - begin + 1 >= count);
+  const ranges = offered('ports')?.ranges?.range ?? [];
+  const range = ranges.find(({ begin, end }) => end - begin + 1 >= count);
   const fits = (['cpus', 'mem'] as const).every((name) => (offered(name)?.scalar?.value ?? 0) >= app[name]);
   if (!range || !fits) return null;
+
+  const required = app.portDefinitions.map(({ port }) => port);
+  if (app.requirePorts && required.every((port) => hasPort(ranges, port))) return required;
   const first = range.begin + Math.floor(Math.random() * (range.end - range.begin + 2 - count));
   return app.portDefinitions.map((_, at) => first + at);
 }
@@ -188,6 +203,8 @@ function taskInfoOf(
   { programs, secrets, image, env, apiPort }: MarathonOptions,
 ): TaskInfo {
   const host = hostOf(hostname, isolated);
+  const isNode = 'KUBE_NODE_DIR' in app.env;
+  if (isolated && !isNode) shareLoopback(hostname, numbers);
   const ports = app.portDefinitions.map(({ name }, at) => ({
     name,
     number: numbers[at] ?? 0,
@@ -199,21 +216,22 @@ function taskInfoOf(
     ...app.env,
     ...Object.fromEntries(ports.map(({ name, number }) => [`PORT_${name.toUpperCase()}`, `${number}`])),
     HOST: hostname,
+    MESOS_TASK_ID: id,
     KUBE_MARATHON_URL: app.env['KUBE_MARATHON_URL'] ? apiUrl : '',
     MARATHON_APP_ID: `/${partsOf(app.id).join('/')}`,
     MARATHON_APP_RESOURCE_CPUS: app.cpus.toFixed(3),
     MARATHON_APP_RESOURCE_MEM: app.mem.toFixed(1),
     // Apache Mesos sets this.
     MESOS_SLAVE_ID: offer.agent_id.value,
-    ...(isolated ? { KUBE_NODE_DIR: host.directory, KUBE_PAUSE_IMAGE: IMAGE } : {}),
+    ...(isNode ? { KUBE_NODE_DIR: host.directory, KUBE_PAUSE_IMAGE: IMAGE } : {}),
   };
   const files = [
     ...app.fetch.map(({ uri }) => [programs(path.basename(uri), uri), path.basename(uri)] as const),
     ...(app.container.volumes ?? []).map(
       ({ containerPath: file }) =>
-        [path.join(secrets, isolated ? 'node' : '', path.basename(file)), file] as const,
+        [path.join(secrets, isNode ? 'node' : '', path.basename(file)), file] as const,
     ),
-    [isolated ? image : null, 'busybox.image'] as const,
+    [isNode ? image : null, 'busybox.image'] as const,
   ];
   // Apache Mesos sets this too. Its executor gets the task's variables, and would try to listen on this address.
   const withAddress = ['env', `LIBPROCESS_IP=${host.address}`];
@@ -235,7 +253,7 @@ function taskInfoOf(
       {
         name: 'ports',
         type: 'RANGES',
-        ranges: { range: [{ begin: Math.min(...numbers), end: Math.max(...numbers) }] },
+        ranges: { range: rangesOf(numbers) },
       },
     ],
     command: {

@@ -38,6 +38,7 @@ if [ $$ = 1 ] && [ -n "${PRIVATE_MACHINE_CGROUPS:-}" ]; then
   # The local Mesos listens only on loopback. The hosts on the bridge reach it at the bridge's address.
   echo 1 >/proc/sys/net/ipv4/conf/hub/route_localnet
   iptables -t nat -A PREROUTING -d 198.18.0.1 -j DNAT --to-destination 127.0.0.1
+  iptables -t nat -A PREROUTING -d 198.19.0.0/24 -j NETMAP --to 127.0.0.0/24
   supervise kill "$@"
   exit
 fi

@@ -17,7 +17,7 @@ const appSchema = z.looseObject({
   taskKillGracePeriodSeconds: z.int(),
   env: z.record(z.string(), z.string()),
   fetch: z.array(z.object({ uri: z.string() })),
-  portDefinitions: z.array(z.object({ name: z.string() })),
+  portDefinitions: z.array(z.object({ name: z.string(), port: z.int() })),
   healthChecks: z.tuple([z.object({ protocol: z.string(), path: z.string(), portIndex: z.int() })]),
   secrets: z.record(z.string(), z.object({ source: z.string() })),
   container: z.object({

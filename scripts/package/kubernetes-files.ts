@@ -1,6 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { VERSION } from '../../src/base/build.ts';
+import { settingsOf } from '../../src/install/start/changes.ts';
+import type { JsonObject } from '../../src/runtime/dcos/package-template.ts';
 import { withFirstNode } from './first-node.ts';
 
 /* The companion packages, which run a Kubernetes control plane and its nodes. Their files are written by hand. */
@@ -30,6 +32,16 @@ export const PAUSE_IMAGE = 'pause.image';
 export function optionalProgramsIn(directory: string): readonly string[] {
   const has = (name: string): boolean => existsSync(path.join(directory, name));
   return [...RUNTIME_PROGRAMS.filter(has), ...(TUNNEL_PROGRAMS.every(has) ? TUNNEL_PROGRAMS : [])];
+}
+
+/** Returns what a Kubernetes with these options loses with one host, or `null` if it has a second control plane. */
+export function costOfOnePlane(options: JsonObject): string | null {
+  if (Number(settingsOf(options)['kubernetes.instances']) >= 2) return null;
+
+  return (
+    'Kubernetes has one control plane, so a dead agent means over five minutes without an API. ' +
+    'Once two agents have room for one, set kubernetes.instances to 2, and kubernetes.port-prefix.'
+  );
 }
 
 /** What `--kubernetes` adds to the output directory. */

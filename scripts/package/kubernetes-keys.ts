@@ -1,11 +1,9 @@
 import path from 'node:path';
-import { describeError } from '../../src/base/errors.ts';
-import { attachedCluster, findAgents, hostOf, listAgents, patternOf } from '../../src/install/keys/agents.ts';
 import type { KeySet } from '../../src/install/keys/key-sets.ts';
 import { settingsOf } from '../../src/install/start/changes.ts';
 import { SHARED_USER } from '../../src/protocol/member-user.ts';
 import { type JsonObject, merge } from '../../src/runtime/dcos/package-template.ts';
-import { firstNodeIdOf } from '../../src/runtime/kubernetes/first-node-app.ts';
+import { nodeIdsOf } from '../../src/runtime/kubernetes/first-node-app.ts';
 import { type KubernetesApp, renderKubernetes, renderKubernetesNode } from './kubernetes-app.ts';
 
 /* Which keys the apps of Kubernetes need, and on which agents. */
@@ -17,21 +15,27 @@ export function keySetsOf(secrets: string, controlPlane: JsonObject, node: JsonO
   const ofNodes = keySetOf(path.join(secrets, 'node'), 'node', node, renderKubernetesNode);
 
   const service = ofControlPlane.app;
-  const firstNode = firstNodeIdOf(service);
   const settings = settingsOf(controlPlane);
-  const folder = settings['node.secrets-path'] || firstNode.slice(1);
-  const ofFirstNode: Omit<KeySet, 'service'> = {
-    ...ofNodes,
-    app: firstNode,
-    onAgents: settings['node.secrets-directory'] || null,
-    hostPattern: settings['node.hostname-pattern'] ?? '',
-    files: ofNodes.files.map(({ file, secret }) => ({ file, secret: `${folder}/${path.basename(secret)}` })),
-  };
+  const onAgents = settings['node.secrets-directory'] || null;
+  const ofOwnNodes = nodeIdsOf(service).map((app): Omit<KeySet, 'service'> => {
+    const folder = settings['node.secrets-path'] || app.slice(1);
+    return {
+      ...ofNodes,
+      app,
+      onAgents,
+      hostPattern: settings['node.hostname-pattern'] ?? '',
+      files: ofNodes.files.map(({ file, secret }) => ({
+        file,
+        secret: `${folder}/${path.basename(secret)}`,
+      })),
+    };
+  });
 
-  // Both kinds of node usually read one folder.
-  const isCovered =
-    ofNodes.onAgents !== null && ofNodes.onAgents === ofFirstNode.onAgents && !ofNodes.hostPattern;
-  return [ofControlPlane, ofNodes, ...(isCovered ? [] : [ofFirstNode])].map((set) => ({ ...set, service }));
+  // Both kinds of node usually read one folder. Only in a secret store does each app have its own.
+  const isCovered = onAgents !== null && onAgents === ofNodes.onAgents && !ofNodes.hostPattern;
+  const isShared = onAgents !== null || Boolean(settings['node.secrets-path']);
+  const further = isCovered ? [] : ofOwnNodes.slice(0, isShared ? 1 : undefined);
+  return [ofControlPlane, ofNodes, ...further].map((set) => ({ ...set, service }));
 }
 
 function keySetOf(
@@ -61,29 +65,4 @@ function keySetOf(
     })),
     identity: 'ca.crt',
   };
-}
-
-/**
- * Returns the `hostname-pattern` of a new control plane. It names enough agents to survive a dead one, and leaves the
- * others to the nodes. They are the first of the list, as are the scheduler's.
- */
-export async function chooseControlPlaneHosts(): Promise<string> {
-  const hosts = await findHosts().catch((error: unknown) => {
-    process.stderr.write(
-      `warning: every agent gets the control plane’s keys, because ${describeError(error)}\n`,
-    );
-    return [];
-  });
-  if (hosts.length <= 2) return '';
-
-  return patternOf(hosts.slice(0, hosts.length <= 4 ? 2 : 3));
-}
-
-/** An SSH address need not be a name that Marathon knows. */
-async function findHosts(): Promise<readonly string[]> {
-  const cluster = await attachedCluster();
-  if (cluster === null) return [];
-
-  const chosen = (await findAgents(cluster)).map(hostOf);
-  return (await listAgents(cluster)).filter((host) => chosen.includes(host));
 }

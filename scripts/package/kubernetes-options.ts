@@ -1,5 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { readKeySets } from '../../src/install/keys/key-sets.ts';
 import { ownUserOf } from '../../src/install/keys/users.ts';
 import { serviceOf } from '../../src/install/setup/systemd.ts';
 import { settingsOf } from '../../src/install/start/changes.ts';
@@ -8,7 +9,8 @@ import { directoriesIn } from '../../src/protocol/options/directory-options.ts';
 import { type JsonObject, merge } from '../../src/runtime/dcos/package-template.ts';
 import { type KubernetesChoice, saveKeysOf, USUAL_NAME } from './kubernetes-choice.ts';
 import { makeSecrets } from './kubernetes-inputs.ts';
-import { chooseControlPlaneHosts, keySetsOf } from './kubernetes-keys.ts';
+import { keySetsOf } from './kubernetes-keys.ts';
+import { fitToSite } from './new-kubernetes.ts';
 import { parseOptionsFile } from './options-file.ts';
 import type { Dcos } from './run-dcos.ts';
 import { installedApp, type Site } from './site.ts';
@@ -34,20 +36,33 @@ export async function prepareKubernetes(
   await makeSecrets(secrets, name);
   shareProxyToken(site.setup.directory, secrets, areNew);
 
-  // Older secrets may lie on every agent, and a delivery must go on looking after them there.
-  const pattern = areNew && !site.usesStore ? await chooseControlPlaneHosts() : '';
-  const ofNewKeys = {
-    ...(pattern !== '' && { 'hostname-pattern': pattern }),
-    ...(areNew && name !== USUAL_NAME && { 'etcd-prefix': `/${name}` }),
-  };
   const completed = kubernetesOptionsOf(choice, site);
-  const options = { ...completed, kubernetes: merge({ kubernetes: ofNewKeys }, completed.kubernetes) };
+  const isInstalled = (app: string): boolean => dcos !== null && installedApp(dcos, app) !== undefined;
+  const isNew = !existsSync(optionsFileOf(secrets, 'kubernetes')) && !isInstalled(name);
+  const ofSite =
+    isNew &&
+    (await fitToSite(site, {
+      options: completed.kubernetes,
+      choosesHosts: areNew && !site.usesStore,
+      isEtcdInstalled: isInstalled(site.setup.options.frameworkName),
+      others: await readOtherOptions(choice, site),
+    }));
+  const chosen = { ...ofSite, ...(areNew && name !== USUAL_NAME && { 'etcd-prefix': `/${name}` }) };
+  const options = { ...completed, kubernetes: merge({ kubernetes: chosen }, completed.kubernetes) };
 
   const sets = keySetsOf(secrets, options.kubernetes, options['kubernetes-node']);
   await saveKeysOf(name, site.setup.directory, sets);
   for (const one of PACKAGE_NAMES)
     writeFileSync(optionsFileOf(secrets, one), `${JSON.stringify(options[one], null, 2)}\n`);
   return options;
+}
+
+async function readOtherOptions({ name }: KubernetesChoice, { setup }: Site): Promise<readonly JsonObject[]> {
+  const sets = await readKeySets(setup.directory);
+  const others = sets.filter(({ app, service }) => app === service && service !== `/${name}`);
+
+  const files = others.map(({ from }) => optionsFileOf(from, 'kubernetes'));
+  return files.map((file) => (existsSync(file) ? Object(read(file)) : {}));
 }
 
 /** New secrets would not match those that the cluster already has. */

@@ -6,7 +6,7 @@ import { deliverKeys } from '../../src/install/keys/deliver.ts';
 import { settingsOf } from '../../src/install/start/changes.ts';
 import { deliverCommand } from '../../src/protocol/delivered-keys.ts';
 import type { Addresses } from './addresses.ts';
-import { RUNTIME_PROGRAMS, TUNNEL_PROGRAMS } from './kubernetes-files.ts';
+import { costOfOnePlane, RUNTIME_PROGRAMS, TUNNEL_PROGRAMS } from './kubernetes-files.ts';
 import type { KubernetesInputs } from './kubernetes-inputs.ts';
 import { optionsFileOf, type PackageOptions } from './kubernetes-options.ts';
 import { type Dcos, lineOf } from './run-dcos.ts';
@@ -122,6 +122,7 @@ function installSteps({ site, kubernetes, isFurtherKubernetes }: Built): string 
   const flags = fitsDefaults ? [] : [`--options=${optionsFileOf(secrets, 'kubernetes')}`];
   const lacking = RUNTIME_PROGRAMS.filter((name) => !extras.includes(name)).join(', ');
   const notes = [
+    costOfOnePlane(options.kubernetes),
     !TUNNEL_PROGRAMS.every((name) => extras.includes(name)) &&
       `Webhooks and aggregated APIs will not work without Konnectivity. To add it, repeat this command after:
      ./scripts/build-kubernetes ${quote(programs)}`,

@@ -42,7 +42,7 @@ export function withSiteDefaults(schema: JsonSchema, options: JsonObject): JsonS
 
 /** Cosmos has no way to unset an option that has a default, so the empty string must do that for every type. */
 function admittingEmpty(property: JsonSchema): JsonSchema {
-  if ('default' in property) return property;
+  if ('default' in property || 'maxLength' in property) return property;
 
   const { type, enum: values } = property;
   return {

@@ -7,6 +7,7 @@ import { appTemplate } from './app-template.ts';
 import { configSchema } from './config-schema.ts';
 import {
   cliResource,
+  costOfOnePlane,
   KUBERNETES_REVISION,
   type KubernetesDownloads,
   kubernetesFiles,
@@ -80,7 +81,17 @@ function forSite(plain: UniversePackage, options: JsonObject | undefined): Unive
 
   const schema = withSiteDefaults(JSON.parse(plain.files['config.json'] ?? ''), options);
   const config = formatJson(plain.name === 'etcd' ? withOwnName(schema, options) : schema);
-  return { ...plain, files: { ...plain.files, 'config.json': config } };
+  const files = { ...plain.files, 'config.json': config };
+
+  const cost = plain.name === 'kubernetes' ? costOfOnePlane(options) : null;
+  return { ...plain, files: cost === null ? files : withNote(files, `With this site’s defaults, ${cost}`) };
+}
+
+function withNote(files: UniversePackage['files'], note: string): UniversePackage['files'] {
+  const described = JSON.parse(files['package.json'] ?? '') as { readonly postInstallNotes: string };
+  const postInstallNotes = `${described.postInstallNotes}\n${note}`;
+
+  return { ...files, 'package.json': formatJson({ ...described, postInstallNotes }) };
 }
 
 /** Returns the document that `dcos package repo add` expects at the repository's URL. */

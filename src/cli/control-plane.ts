@@ -2,9 +2,13 @@ import type { Command } from 'commander';
 import { printable } from '../base/printable-text.ts';
 import { createUndoClient } from '../etcd/undo-client.ts';
 import { createHttpTransport } from '../runtime/http/http-transport.ts';
-import { readAgentRoom } from '../runtime/kubernetes/agent-room.ts';
+import { knock } from '../runtime/http/knock.ts';
 import { readClusterKeys } from '../runtime/kubernetes/cluster-keys.ts';
+import { openKubeApi } from '../runtime/kubernetes/kube-api.ts';
+import { createMasterQuestions } from '../runtime/kubernetes/master-questions.ts';
 import { NodeKeeper } from '../runtime/kubernetes/node-keeper.ts';
+import { NodeReaper } from '../runtime/kubernetes/node-reaper.ts';
+import type { NodeWorld } from '../runtime/kubernetes/node-world.ts';
 import { claimPrefix } from '../runtime/kubernetes/prefix-claim.ts';
 import { createSystemClock } from '../runtime/machine/clock.ts';
 import { printLine } from './common/output.ts';
@@ -17,11 +21,18 @@ interface ClaimFlags {
   readonly takeOver?: string;
 }
 
-interface KeeperFlags {
+interface NodeFlags {
+  readonly api: string;
+  readonly secrets: string;
+  readonly master: string;
+}
+
+interface KeeperFlags extends NodeFlags {
   readonly marathon: string;
   readonly app: string;
-  readonly master?: string;
 }
+
+const KNOCK_MS_MAX = 3_000;
 
 /** Registers the steps of `control-plane.sh` that a shell cannot take. */
 export function register(command: Command): void {
@@ -34,13 +45,21 @@ export function register(command: Command): void {
     .option('--encryption-key-name <name>', 'The name of the key that encrypts Secrets')
     .option('--take-over <id>', 'Replace the claim that a refusal has named')
     .action(claim);
-  command
-    .command('keep-node')
+  withNodeOptions(command.command('keep-node'))
     .description('Keep the Marathon app of the first node for as long as the control plane is installed')
     .requiredOption('--marathon <url>', 'Marathon’s address')
     .requiredOption('--app <id>', 'The ID of the control plane’s app')
-    .option('--master <urls>', 'The Mesos masters, which know where the node has room')
     .action(keepNode);
+  withNodeOptions(command.command('reap-nodes'))
+    .description('Delete each Node whose Mesos task has ended')
+    .action((flags: NodeFlags) => withWorld(flags, (world) => new NodeReaper(world).run()));
+}
+
+function withNodeOptions(command: Command): Command {
+  return command
+    .option('--api <url>', 'kube-apiserver’s address', 'https://127.0.0.1:6443')
+    .option('--secrets <directory>', 'The directory with ca.crt and apiserver.pem', 'secrets')
+    .option('--master <urls>', 'The Mesos masters', '');
 }
 
 async function claim({ endpoint, prefix, secrets, encryptionKeyName, takeOver }: ClaimFlags): Promise<void> {
@@ -55,15 +74,21 @@ async function keepNode(flags: KeeperFlags): Promise<void> {
   const stop = new AbortController();
   for (const name of ['SIGTERM', 'SIGINT'] as const) process.on(name, () => stop.abort());
 
+  const place = { marathonUrl: flags.marathon, appId: flags.app.replace(/^\/?/, '/') };
+  await withWorld(flags, (world) => new NodeKeeper({ ...world, ...place }).run(stop.signal));
+}
+
+async function withWorld(flags: NodeFlags, run: (world: NodeWorld) => Promise<void>): Promise<void> {
   const transport = createHttpTransport();
   const clock = createSystemClock();
-  const keeper = new NodeKeeper({
-    marathonUrl: flags.marathon,
-    appId: flags.app.replace(/^\/?/, '/'),
+  const api = await openKubeApi(flags.api, flags.secrets);
+  const world: NodeWorld = {
+    api,
     transport,
     clock,
-    readAgents: () => readAgentRoom(flags.master ?? '', { transport, clock }),
+    master: createMasterQuestions(flags.master, { transport, clock }),
+    knock: (door) => knock(door, KNOCK_MS_MAX),
     say: (line) => void process.stderr.write(`control-plane: ${printable(line)}\n`),
-  });
-  await keeper.run(stop.signal).finally(() => transport.close());
+  };
+  await run(world).finally(() => Promise.all([transport.close(), api.close()]));
 }

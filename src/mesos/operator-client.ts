@@ -23,6 +23,7 @@ import {
   type OperatorFrameworks,
   type OperatorTasks,
   rolesShape,
+  taskStatesShape,
   tasksShape,
   usageShape,
 } from './operator-types.ts';
@@ -40,6 +41,8 @@ export interface OperatorClient {
   getAgents(signal: AbortSignal): Promise<OperatorAgents>;
   getFrameworks(signal: AbortSignal): Promise<OperatorFrameworks>;
   getTasks(signal: AbortSignal): Promise<OperatorTasks>;
+  /** Uses `GET /tasks`, which can select by ID. The list is empty if the master has forgotten the task, or hides it. */
+  getTaskStates(taskId: string, signal: AbortSignal): Promise<readonly string[]>;
   /** Uses `GET /roles` because `/api/v1` does not report quota consumption. */
   getRoles(signal: AbortSignal): Promise<readonly MasterRole[]>;
   getMaster(signal: AbortSignal): Promise<MasterInfo>;
@@ -104,6 +107,15 @@ export function createOperatorClient(options: OperatorClientOptions): OperatorCl
     getAgents: (signal) => get('GET_AGENTS', agentsShape, signal),
     getFrameworks: (signal) => get('GET_FRAMEWORKS', frameworksShape, signal),
     getTasks: (signal) => get('GET_TASKS', tasksShape, signal),
+    getTaskStates: async (taskId, signal) => {
+      const path = `/tasks?task_id=${encodeURIComponent(taskId)}`;
+      const { tasks } = await getPage<{ tasks: { id: string; state: string }[] }>(
+        path,
+        taskStatesShape,
+        signal,
+      );
+      return tasks.filter(({ id }) => id === taskId).map(({ state }) => state);
+    },
     getRoles: async (signal) => (await getPage<{ roles: MasterRole[] }>('/roles', rolesShape, signal)).roles,
     getMaster: async (signal) =>
       (await get<{ master_info: MasterInfo }>('GET_MASTER', masterShape, signal)).master_info,

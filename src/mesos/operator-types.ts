@@ -133,6 +133,10 @@ export const tasksShape = record({
   lists: { tasks, unreachable_tasks: tasks, completed_tasks: tasks, orphan_tasks: tasks },
 });
 
+export const taskStatesShape = record({
+  lists: { tasks: listOf(record({ required: { id: text, state: text } })) },
+});
+
 /** Omits amounts that are not finite. */
 const amounts = (value: unknown): unknown =>
   isRecord(value)

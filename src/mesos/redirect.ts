@@ -18,8 +18,10 @@ export function redirectedBase(base: string, path: string, location: string | un
   }
   const target = url.pathname.replace(/\/+$/, '');
   if (target === '') return url.origin;
-  if (!target.endsWith(path)) throw notMesos(base, location);
-  return url.origin + target.slice(0, -path.length);
+
+  const [endpoint = ''] = path.split('?', 1);
+  if (!target.endsWith(endpoint)) throw notMesos(base, location);
+  return url.origin + target.slice(0, -endpoint.length);
 }
 
 function notMesos(base: string, location: string | undefined): MesosError {

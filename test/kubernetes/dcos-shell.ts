@@ -1,14 +1,24 @@
 import { execFile } from 'node:child_process';
-import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, symlinkSync } from 'node:fs';
+import {
+  chmodSync,
+  copyFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { TestContext } from 'vitest';
 import { BUSYBOX, makeImages, SERVE } from '../../scripts/kubernetes/image.ts';
-import { type Marathon, startMarathon } from '../../scripts/kubernetes/marathon.ts';
+import { type Marathon, startMarathon, type Task } from '../../scripts/kubernetes/marathon.ts';
 import type { KubernetesApp } from '../../scripts/package/kubernetes-app.ts';
 import { KUBECTL_ZIP } from '../../scripts/package/kubernetes-files.ts';
 import { lineOf } from '../../src/base/shell-quote.ts';
+import type { LocalAgentOptions, LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import { PROGRAM } from '../built-program.ts';
 import { LOGIN, startAdminRouter } from '../cli/admin-router.ts';
 import { agentNames } from '../e2e/small-agents.ts';
@@ -16,7 +26,7 @@ import { findProgram } from '../needs.ts';
 import type { MarathonApp } from '../package/cosmos.ts';
 import { startCosmos } from '../package/cosmos-server.ts';
 import { type DcosStandIn, writeDcos } from '../package/dcos-stand-in.ts';
-import { keepApps } from '../package/marathon.ts';
+import { keepApps, type MarathonApps } from '../package/marathon.ts';
 import { serveMarathon } from '../package/marathon-api.ts';
 import { AGENT, routeToEtcd, startTestDcos, type TestDcos } from '../package/start/test-dcos.ts';
 import { writeScript } from '../runtime/artifact/fake-parts.ts';
@@ -26,12 +36,36 @@ import { coreDnsImage, imageIn, onHost } from './pod-trial.ts';
 /* An operator's clone and `dcos`, with an empty DC/OS behind them. It needs a private machine, whose /etc all agents share. */
 
 const ROOT = join(import.meta.dirname, '../..');
+const PUBLISH =
+  'npm run package -- --assets https://downloads.example/etcd --output www/etcd --kubernetes kubernetes/server/bin --publish';
 export const NODE_HOST = 'node-1';
 /** The index of an agent that is not running. */
 export const LATER_AGENT = 3;
 
+export interface DcosSite {
+  readonly agents: readonly (Partial<LocalAgentOptions> & { readonly hostname: string })[];
+  /** The hosts that Marathon tries for a control plane, and for a node, in this order. */
+  readonly planeHosts: readonly string[];
+  readonly nodeHosts: readonly string[];
+  /** Whether each control plane has a network of its own, so that all can have the same ports. */
+  readonly isolatesPlanes: boolean;
+  /** Changes the agents before anything is installed. */
+  readonly prepare: (mesos: LocalCluster) => Promise<void>;
+}
+
+/** The node shares its agent with a member. */
+const SMALL_SITE: DcosSite = {
+  agents: [...agentNames(2), NODE_HOST, 'later'].map((hostname) => ({ hostname })),
+  planeHosts: agentNames(2),
+  nodeHosts: [NODE_HOST],
+  isolatesPlanes: false,
+  prepare: (mesos) => mesos.shutDownAgent(LATER_AGENT),
+};
+
 export interface DcosShell {
   readonly dcos: TestDcos;
+  /** Keeps the apps of Kubernetes. */
+  readonly kubernetes: MarathonApps<KubernetesApp, Task>;
   /** The shell's folder and home. Its folder `www` is served. */
   readonly home: string;
   /** The backup location. */
@@ -44,15 +78,17 @@ type Variant = DcosStandIn['variant'];
 
 const isNode = ({ env }: KubernetesApp): boolean => 'KUBE_NODE_DIR' in env;
 
-export async function openDcosShell(context: TestContext, variant: Variant): Promise<DcosShell> {
+export async function openDcosShell(
+  context: TestContext,
+  variant: Variant,
+  site = SMALL_SITE,
+): Promise<DcosShell> {
   // The apps' users must reach their sandboxes.
   chmodSync(tmpdir(), 0o755);
-  // The node shares its agent with a member.
-  const hostnames = [...agentNames(2), NODE_HOST, 'later'];
   const features = { servesFiles: variant === 'open', switchesUser: variant === 'open' };
-  const agents = hostnames.map((hostname) => ({ ...AGENT, ...features, hostname }));
+  const agents = site.agents.map((agent) => ({ ...AGENT, ...features, ...agent }));
   const dcos = await startTestDcos(context, agents, { variant, switchesUser: true });
-  await dcos.mesos.shutDownAgent(LATER_AGENT);
+  await site.prepare(dcos.mesos);
 
   const [home, archive] = [join(dcos.directory, 'home'), join(dcos.directory, 'archive')];
   mkdirSync(archive);
@@ -60,7 +96,9 @@ export async function openDcosShell(context: TestContext, variant: Variant): Pro
 
   const folders = [join(home, 'bin'), dirname(PROGRAM), dirname(process.execPath)];
   const PATH = [...folders, '/usr/local/bin:/usr/sbin:/usr/bin:/bin'].join(':');
-  await attachDcos(context, dcos, { variant, home, PATH });
+  const attachment = { variant, home, PATH, site };
+  const kubernetes = await keepKubernetes(context, dcos, attachment);
+  await attachDcos(context, dcos, kubernetes, attachment);
 
   const type = async (commands: string): Promise<string> => {
     const settings = { cwd: home, env: { PATH, HOME: home }, signal: context.signal };
@@ -68,7 +106,18 @@ export async function openDcosShell(context: TestContext, variant: Variant): Pro
     running.child.stdin?.on('error', () => undefined).end('yes\n'.repeat(commands.split('\n').length));
     return (await running).stdout;
   };
-  return { dcos, home, archive, type };
+  return { dcos, kubernetes, home, archive, type };
+}
+
+/** Builds and publishes the packages, and types the README's three commands. */
+export async function typeThreeCommands({ home, archive, type }: DcosShell): Promise<void> {
+  writeFileSync(join(home, 'options.json'), '{"kubernetes": {"etcd-mesos-framework-name": "etcd"}}');
+  copyFileSync(join(home, 'examples/kubernetes/nginx-pod.yml'), join(home, 'nginx-pod.yml'));
+  await type(`${PUBLISH} --archive ${archive}`);
+
+  await type('dcos package install etcd');
+  await type('dcos package install --options=options.json kubernetes');
+  await type('dcos kubectl create -f nginx-pod.yml');
 }
 
 async function writeClone(home: string): Promise<void> {
@@ -100,11 +149,15 @@ interface Attachment {
   readonly variant: Variant;
   readonly home: string;
   readonly PATH: string;
+  readonly site: DcosSite;
 }
 
-async function attachDcos(context: TestContext, dcos: TestDcos, attachment: Attachment): Promise<void> {
-  const { variant, home } = attachment;
-  const kubernetes = await keepKubernetes(context, dcos, attachment);
+async function attachDcos(
+  context: TestContext,
+  dcos: TestDcos,
+  kubernetes: DcosShell['kubernetes'],
+  { variant, home }: Attachment,
+): Promise<void> {
   const keeperOf = (id: string) => (basename(id) === 'etcd' ? dcos.marathon : kubernetes);
   const answer = (path: string): object | null => {
     const [ofEtcd, ofKubernetes] = [dcos.marathon.answer(path), kubernetes.answer(path)];
@@ -139,12 +192,19 @@ async function attachDcos(context: TestContext, dcos: TestDcos, attachment: Atta
   });
 }
 
-async function keepKubernetes(context: TestContext, dcos: TestDcos, { variant, home, PATH }: Attachment) {
+async function keepKubernetes(
+  context: TestContext,
+  dcos: TestDcos,
+  { variant, home, PATH, site }: Attachment,
+) {
   const apps = keepApps(context, {
     hasSecrets: variant === 'enterprise',
-    hosts: (app: KubernetesApp) => (isNode(app) ? [NODE_HOST] : agentNames(2)),
-    launch: (app, host) =>
-      marathon.launch(onTestAgents(app, dcos, marathon, home), host, { isolated: isNode(app) }),
+    hosts: (app: KubernetesApp) => (isNode(app) ? site.nodeHosts : site.planeHosts),
+    launch: (app, host, id) =>
+      marathon.launch(onTestAgents(app, dcos, marathon, home), host, {
+        id,
+        isolated: isNode(app) || site.isolatesPlanes,
+      }),
     passes: async (url, { host }) => (await onHost(host, 'curl', '-ksm5', '--noproxy', '*', url)) === 'ok',
   });
   const marathon: Marathon = startMarathon({

@@ -97,9 +97,9 @@ async function install(context: TestContext, offered: readonly string[]) {
   const apps = keepApps<KubernetesApp, Task>(context, {
     hasSecrets: true,
     hosts: () => offered,
-    launch: (next, host) => {
+    launch: (next, host, id) => {
       const env = { ...next.env, PATH: host === 'unfit' ? `${unfit}:${PATH}` : PATH };
-      return marathon.launch({ ...next, env }, host, { isolated: next.id === NODE_APP });
+      return marathon.launch({ ...next, env }, host, { id, isolated: next.id !== PLANE_APP });
     },
     passes: async (url, { host }) => {
       const isIsolated = host !== 'control';

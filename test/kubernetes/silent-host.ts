@@ -6,6 +6,7 @@ import { json } from 'node:stream/consumers';
 import { assert, expect, type TestContext } from 'vitest';
 import { HUB_ADDRESS, hostOf } from '../../scripts/kubernetes/machine.ts';
 import type { Task } from '../../scripts/kubernetes/marathon.ts';
+import { PINGS_OF_DCOS } from '../package/start/test-dcos.ts';
 import { makeCertificates } from '../runtime/certificates.ts';
 import { clock, until } from '../wait.ts';
 import { createKubeClient } from './kube-client.ts';
@@ -13,9 +14,8 @@ import { onHost, PLANE_APP, PODS, type PodTrial, podOf, STEP_MS_MAX, startPodTri
 import { descendantsOf } from './processes.ts';
 
 const TUNNEL_PORT_INDEX = 5;
-const PINGS_OF_DCOS = { agentPingTimeoutMs: 15_000, agentPingTimeoutsMax: 20 };
 /** kube-apiserver answers a request without TLS with a 400. One address in two could be right by luck. */
-const REACH_API = `for n in $(seq 8); do
+export const REACH_API = `for n in $(seq 8); do
   printf 'GET / HTTP/1.0\\r\\n\\r\\n' | timeout 2 nc 10.96.0.1 443 | grep -q '400 Bad Request' || exit 1
 done`;
 

@@ -1,4 +1,4 @@
-import { copyFileSync, statSync, writeFileSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { isInPrivateMachine } from '../../scripts/kubernetes/machine.ts';
@@ -8,27 +8,18 @@ import { expectNoKeyServed } from '../agent-files.ts';
 import { createOperator } from '../cli/operator.ts';
 import { lacksZooKeeper, skipUnless } from '../needs.ts';
 import { until } from '../wait.ts';
-import { type DcosShell, LATER_AGENT, openDcosShell } from './dcos-shell.ts';
+import { type DcosShell, LATER_AGENT, openDcosShell, typeThreeCommands } from './dcos-shell.ts';
 import { expectHiddenFromPods } from './host-paths.ts';
 import { runInPrivateMachine, STEP_MS_MAX } from './pod-trial.ts';
 import { descendantsOf, parentOf } from './processes.ts';
-
-const PUBLISH =
-  'npm run package -- --assets https://downloads.example/etcd --output www/etcd --kubernetes kubernetes/server/bin --publish';
 
 test('three commands give a closed, backed-up etcd and a running pod on open source DC/OS', async (context) => {
   skipUnless(context, !lacksZooKeeper(), 'ZooKeeper');
   if (!isInPrivateMachine) return await runInPrivateMachine(context);
 
   const shell = await openDcosShell(context, 'open');
-  const { dcos, home, archive, type } = shell;
-  writeFileSync(join(home, 'options.json'), '{"kubernetes": {"etcd-mesos-framework-name": "etcd"}}');
-  copyFileSync(join(home, 'examples/kubernetes/nginx-pod.yml'), join(home, 'nginx-pod.yml'));
-  await type(`${PUBLISH} --archive ${archive}`);
-
-  await type('dcos package install etcd');
-  await type('dcos package install --options=options.json kubernetes');
-  await type('dcos kubectl create -f nginx-pod.yml');
+  const { dcos, type } = shell;
+  await typeThreeCommands(shell);
 
   await until('the pod', STEP_MS_MAX, async () =>
     /^nginx +1\/1 +Running/m.test(await type('dcos kubectl get pods')),

@@ -5,16 +5,18 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, type TestContext, test, vi } from 'vitest';
 import { parseAddresses } from '../../scripts/package/addresses.ts';
-import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
+import { render, renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
 import { chooseKubernetes } from '../../scripts/package/kubernetes-choice.ts';
 import { prepareKubernetes } from '../../scripts/package/kubernetes-options.ts';
 import { nextSteps, publish } from '../../scripts/package/next-steps.ts';
 import { parseOptionsFile } from '../../scripts/package/options-file.ts';
 import { openDcos } from '../../scripts/package/run-dcos.ts';
 import { openSite } from '../../scripts/package/site.ts';
+import { EXAMPLE_DOWNLOADS, universePackages } from '../../scripts/package/universe-files.ts';
 import { quote } from '../../src/base/shell-quote.ts';
 import { deliverKeys } from '../../src/install/keys/deliver.ts';
 import { readKeySets } from '../../src/install/keys/key-sets.ts';
+import type { JsonObject } from '../../src/runtime/dcos/package-template.ts';
 import { lacks } from '../needs.ts';
 import { temporaryDirectory } from '../proxy/proxy-process.ts';
 import { writeScript } from '../runtime/artifact/fake-parts.ts';
@@ -227,6 +229,41 @@ describe.skipIf(lacks('openssl'))('--publish --kubernetes', () => {
     await expect(run(at('blue'))).rejects.toThrow('has the keys of /blue');
   });
 
+  test('a new Kubernetes gets two control planes, each further one other ports, and an older one stays as it is', async (context) => {
+    const { at, run, read } = await attach(context, 'open');
+    const appIn = (folder: string) => renderKubernetes(JSON.parse(read(`${folder}/kubernetes.json`)));
+    vi.stubEnv('AGENTS', 'a b');
+
+    expect(await run()).not.toContain('one control plane');
+    await run(at('blue'), 'blue');
+    expect(appIn('secrets')).toMatchObject({ instances: 2, requirePorts: true });
+    expect([appIn('secrets'), appIn('blue')].map((app) => app.portDefinitions[0]?.port)).toEqual([
+      31_440, 31_450,
+    ]);
+
+    writeFileSync(at('secrets/kubernetes.json'), '{}');
+    expect(await run()).toContain('one control plane, so a dead agent means over five minutes');
+    expect(appIn('secrets').instances).toBe(1);
+  });
+
+  test('on one agent, a Kubernetes gets one control plane, whatever the first has, and the install says so', async (context) => {
+    const { at, run, read } = await attach(context, 'open');
+    vi.stubEnv('AGENTS', 'a b');
+    await run();
+
+    vi.stubEnv('AGENTS', 'a');
+    expect(await run(at('blue'), 'blue')).toContain('one control plane');
+
+    const [first, blue] = ['secrets', 'blue'].map((folder) => JSON.parse(read(`${folder}/kubernetes.json`)));
+    const filesFor = (kubernetes: JsonObject) =>
+      universePackages(EXAMPLE_DOWNLOADS, { kubernetes })[1]?.files ?? {};
+    const app = render(filesFor(first), blue);
+    expect(app).toMatchObject({ instances: 1, upgradeStrategy: { minimumHealthCapacity: 0 } });
+    expect(app).not.toHaveProperty('requirePorts');
+    expect(filesFor(blue)['package.json']).toContain('one control plane');
+    expect(filesFor(first)['package.json']).not.toContain('one control plane');
+  });
+
   test('reads the list of a cluster with many services', async (context) => {
     const { at, run } = await attach(context, 'open');
     const labels = { DCOS_PACKAGE_DEFINITION: 'a'.repeat(32_768) };
@@ -248,6 +285,7 @@ describe.skipIf(lacks('openssl'))('--publish --kubernetes', () => {
     expect((await readKeySets(at('etcd')))[0]).toMatchObject({ service: '/kubernetes', user: 'keeper' });
     expect(read('store/etcd/order-key-pem')).toBe(read('etcd/order-key.pem'));
     expect(read('store/kubernetes-first-node/ca-crt')).toBe(read('secrets/node/ca.crt'));
+    expect(read('store/kubernetes-next-node/ca-crt')).toBe(read('secrets/node/ca.crt'));
     expect(read('store/kubernetes-node/bootstrap-pem')).toBe(read('secrets/node/bootstrap.pem'));
     await expect(run(at('second'))).rejects.toThrow('already has secrets');
   });

@@ -29,7 +29,9 @@ test('the example apps and resource.json are up to date', async () => {
     '../../examples/kubernetes/marathon.json',
   );
   const node = renderKubernetesNode({ node: { 'secrets-directory': '/etc/kubernetes/node' } });
-  await expect(`${JSON.stringify(node, null, 2)}\n`).toMatchFileSnapshot(
+  // Plain Mesos gives a host up after 75 seconds, and a node that returns later than Marathon waits loses its pods.
+  const unreachableStrategy = { inactiveAfterSeconds: 180, expungeAfterSeconds: 180 };
+  await expect(`${JSON.stringify({ ...node, unreachableStrategy }, null, 2)}\n`).toMatchFileSnapshot(
     '../../examples/kubernetes/marathon-node.json',
   );
   await expect(kubernetesFiles(EXAMPLE_DOWNLOADS)['resource.json']).toMatchFileSnapshot(

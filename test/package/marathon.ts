@@ -41,7 +41,7 @@ export interface Agents<A, T> {
   readonly hasSecrets?: boolean;
   readonly hosts: (app: A) => readonly string[];
   /** Starts a task in a new sandbox, with new ports. */
-  readonly launch: (app: A, host: string) => Promise<T>;
+  readonly launch: (app: A, host: string, taskId: string) => Promise<T>;
   /** Runs a health check on the task's host. The default suits tasks in this process's network. */
   readonly passes?: (url: string, task: T) => Promise<boolean>;
 }
@@ -147,7 +147,7 @@ class KeptApp<A extends App, T extends Task> {
   async #run(instance: Instance<T>, host: string): Promise<void> {
     const { app } = this;
     Object.assign(instance, { host, starts: instance.starts + 1 });
-    const { state, message } = await this.#agents.launch(app, host).then(
+    const { state, message } = await this.#agents.launch(app, host, this.#idOf(instance)).then(
       (task) => {
         Object.assign(instance, { task, startedAt: new Date().toISOString() });
         void this.#check(app, instance, task);

@@ -14,7 +14,7 @@ import { say } from '../start/programs.ts';
 export const NAME_AGENTS = 'To choose the agents, set AGENTS to their SSH addresses.';
 
 const nameSchema = z.object({ name: z.string() });
-const agentSchema = z.object({
+const agentSchema = z.looseObject({
   hostname: z.string(),
   active: z.boolean().default(true),
   attributes: z.record(z.string(), z.unknown()).default({}),
@@ -39,8 +39,12 @@ export async function findAgents(cluster: DcosCluster | null): Promise<readonly 
   return cluster === null ? [] : await listAgents(cluster);
 }
 
-/** Public agents get no keys. The first few of the list survive the loss of a zone. */
 export async function listAgents(cluster: DcosCluster): Promise<readonly string[]> {
+  return (await describeAgents(cluster)).map(({ hostname }) => hostname);
+}
+
+/** Public agents get no keys. The first few of the list survive the loss of a zone. */
+export async function describeAgents(cluster: DcosCluster): Promise<readonly Agent[]> {
   const unlisted = (why: string): SetupError =>
     new SetupError('step-failed', `DC/OS does not list its agents: ${why}`, { hint: NAME_AGENTS });
   const request = { method: 'GET', path: '/mesos/master/slaves', headers: {} } as const;
@@ -55,7 +59,7 @@ export async function listAgents(cluster: DcosCluster): Promise<readonly string[
   // Marathon keeps to the masters' region, which is taken to be the largest.
   const regions = [...Map.groupBy(sorted, ({ domain }) => domain?.fault_domain?.region.name).values()];
   const ordered = regions.toSorted((a, b) => b.length - a.length).flatMap(takingTurnsByZone);
-  return [...new Set(ordered.map(({ hostname }) => hostname))];
+  return [...new Map(ordered.map((agent) => [agent.hostname, agent])).values()];
 }
 
 function takingTurnsByZone(agents: readonly Agent[]): readonly Agent[] {

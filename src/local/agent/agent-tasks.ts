@@ -1,3 +1,4 @@
+import { isTerminal } from '../../mesos/terminal-states.ts';
 import type { FrameworkInfo, TaskInfo } from '../../mesos/wire.ts';
 import {
   type ContainerEvent,
@@ -6,7 +7,6 @@ import {
   parentContainer,
 } from '../containers/container-runtime.ts';
 import type { AgentTask, MasterToAgent } from '../messages/messages.ts';
-import { isTerminal } from '../messages/terminal-states.ts';
 import type { AgentDrain } from './agent-checkpoint.ts';
 import { type Agent, keyOf, sendToMaster, type Task } from './agent-state.ts';
 import { killGraceMs } from './kill-grace.ts';

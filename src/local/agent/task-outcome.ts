@@ -1,6 +1,6 @@
+import { isTerminal } from '../../mesos/terminal-states.ts';
 import type { TaskStatus } from '../../mesos/wire.ts';
 import type { ContainerEvent } from '../containers/container-runtime.ts';
-import { isTerminal } from '../messages/terminal-states.ts';
 import type { AgentDrain } from './agent-checkpoint.ts';
 import type { Task } from './agent-state.ts';
 

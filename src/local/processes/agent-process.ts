@@ -1,5 +1,6 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import type { Logger, Random } from '../../base/ports.ts';
+import { isTerminal } from '../../mesos/terminal-states.ts';
 import { type AgentInput, createAgentMachine } from '../agent/agent-machine.ts';
 import type { AgentOutput } from '../agent/agent-state.ts';
 import {
@@ -8,7 +9,6 @@ import {
   type RecoveredContainer,
 } from '../containers/process-container-runtime.ts';
 import type { AgentDescription } from '../messages/messages.ts';
-import { isTerminal } from '../messages/terminal-states.ts';
 import { claimDirectory, readStoredAgent, type StoredAgent, storeAgent } from './agent-files.ts';
 import { openAgentLink } from './agent-link.ts';
 import type { LeaderWatch } from './leadership.ts';

@@ -15,6 +15,12 @@ export const SEARCH_LABEL = 'ETCD_MESOS_SEARCH';
 
 export const firstNodeIdOf = (controlPlane: string): string => `${controlPlane}-first-node`;
 
+/** The node and its successor take turns with two apps, because a change of one app's place would end its task. */
+export const nodeIdsOf = (controlPlane: string): readonly [string, string] => [
+  firstNodeIdOf(controlPlane),
+  `${controlPlane}-next-node`,
+];
+
 /** The exit codes with which `node.sh` says that its agent cannot run a node, and their meanings. */
 export const UNFIT_AGENT: ReadonlyMap<number | null, string> = new Map([
   [3, 'lacks something that a node needs, such as containerd, runc, the CNI plugins or jq'],

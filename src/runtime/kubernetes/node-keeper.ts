@@ -1,51 +1,58 @@
 import * as z from 'zod';
 import { jsonOf, readBody } from '../../base/body.ts';
-import { describeError } from '../../base/errors.ts';
-import type { Clock, HttpRequest, HttpTransport } from '../../base/ports.ts';
+import type { HttpRequest } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { constraintsSchema, hostPatternIn, KEY_LABEL, MarathonError } from '../http/marathon.ts';
-import type { AgentRoom } from './agent-room.ts';
 import {
   DEFINITION_VARIABLE,
-  firstNodeIdOf,
   liveTasksOf,
+  nodeIdsOf,
   type ShownApp,
   searchOf,
   shownAppSchema,
 } from './first-node-app.ts';
+import type { AgentRoom } from './master-questions.ts';
 import { nextNodeApp } from './node-search.ts';
+import { isIdle, type Standing, standingOf } from './node-succession.ts';
+import { type NodeWorld, reportingOnce } from './node-world.ts';
 
 const PAUSE_MS = 2_000;
 const TIMEOUT_MS = 4_000;
 const ANSWER_BYTES_MAX = 2 ** 22;
 /** The list of a large cluster's agents costs its master some work. */
 const AGENTS_KEPT_MS = 20_000;
+const KNOCKS_MAX = 500;
 
 const schedulersSchema = z.object({
   apps: z.array(z.object({ constraints: constraintsSchema.default([]) })),
 });
 
-export interface KeeperOptions {
+export interface KeeperOptions extends NodeWorld {
   readonly marathonUrl: string;
   /** The ID of the control plane's app, with its leading slash. */
   readonly appId: string;
-  readonly transport: HttpTransport;
-  readonly clock: Clock;
-  readonly readAgents: () => Promise<readonly AgentRoom[]>;
-  readonly say: (line: string) => void;
 }
 
-/** Gives Marathon the app of the first node for as long as it has that of the control plane. */
+/** One of the node's two apps. */
+interface Slot {
+  readonly id: string;
+  readonly app: ShownApp | null;
+  readonly standing: Standing;
+}
+
+/** Gives Marathon the app of the first node, or of its successor, for as long as it has that of the control plane. */
 export class NodeKeeper {
   readonly #options: KeeperOptions;
-  readonly #nodeId: string;
-  #unplaced: { readonly version: string; readonly sinceMs: number } | null = null;
+  readonly step: () => Promise<void>;
+  readonly #unplaced = new Map<string, { readonly version: string; readonly sinceMs: number }>();
   #agents: { readonly room: readonly AgentRoom[] | null; readonly atMs: number } | null = null;
-  #lastProblem = '';
 
   constructor(options: KeeperOptions) {
     this.#options = options;
-    this.#nodeId = firstNodeIdOf(options.appId);
+    this.step = reportingOnce(
+      () => this.#reconcile(),
+      (problem) => options.say(`cannot look after the first node: ${problem}`),
+    );
   }
 
   /** An uninstall ends the control plane's task, so the last step begins after the signal. */
@@ -60,55 +67,99 @@ export class NodeKeeper {
     await this.step();
   }
 
-  /** Never rejects. A problem is reported once. */
-  async step(): Promise<void> {
-    const problem = await this.#reconcile().then(() => '', describeError);
-    if (problem !== '' && problem !== this.#lastProblem)
-      this.#options.say(`cannot look after the first node: ${problem}`);
-    this.#lastProblem = problem;
-  }
-
   async #reconcile(): Promise<void> {
-    const { appId, say } = this.#options;
+    const { appId } = this.#options;
+    const [firstId, nextId] = nodeIdsOf(appId);
     // The definition comes from Marathon, so that old and new copies agree during an update.
     const controlPlane = await this.#read(appId);
-    const node = await this.#read(this.#nodeId);
-    if (node !== null && searchOf(node) === null)
-      throw new MarathonError('refused', `somebody else has created the app ${this.#nodeId}`);
+    const [first, next] = await Promise.all([this.#readSlot(firstId), this.#readSlot(nextId)]);
 
     const definition = controlPlane?.env[DEFINITION_VARIABLE];
     const isWanted = typeof definition === 'string' && definition !== '';
-    if (!isWanted && node !== null) {
-      await this.#send('DELETE', `${this.#nodeId}?force=true`);
-      say(`removed the app ${this.#nodeId}`);
-    }
+    if (!isWanted) await Promise.all([first, next].map((slot) => this.#remove(slot)));
     if (controlPlane === null) throw new MarathonError('no-app', `Marathon has no app named ${appId}`);
     if (!isWanted) return;
 
-    const app = await nextNodeApp(definition, controlPlane, node, {
-      unplacedMs: this.#measureUnplaced(node),
+    if (await this.#isSpare(next, first)) return await this.#remove(next);
+    if (await this.#isSpare(first, next)) return await this.#remove(first);
+
+    if (first.app !== null || next.app === null || next.standing === 'silent')
+      await this.#place(first, next, definition, controlPlane);
+    if (next.app !== null || first.standing === 'silent')
+      await this.#place(next, first, definition, controlPlane);
+  }
+
+  /** Without kube-apiserver, nothing is known that would add or remove a node. */
+  async #readSlot(id: string): Promise<Slot> {
+    const app = await this.#read(id);
+    if (app !== null && searchOf(app) === null)
+      throw new MarathonError('refused', `somebody else has created the app ${id}`);
+
+    return { id, app, standing: await standingOf(app, this.#options).catch(() => 'absent' as const) };
+  }
+
+  /** Marathon could not end a silent task. */
+  async #isSpare({ app, standing }: Slot, other: Slot): Promise<boolean> {
+    if (app === null || standing === 'silent' || other.standing !== 'serving') return false;
+
+    return await isIdle(app, this.#options);
+  }
+
+  async #remove({ id, app }: Slot): Promise<void> {
+    if (app === null) return;
+
+    await this.#send('DELETE', `${id}?force=true`);
+    this.#options.say(`removed the app ${id}`);
+  }
+
+  async #place(slot: Slot, other: Slot, definition: string, controlPlane: ShownApp): Promise<void> {
+    const { id } = slot;
+    const isPlaced = slot.app !== null && liveTasksOf(slot.app).length > 0;
+    const predecessor = other.standing === 'silent' && !isPlaced ? other.app : null;
+
+    const app = await nextNodeApp(definition, controlPlane, slot.app, {
+      id,
+      unplacedMs: this.#measureUnplaced(id, isPlaced ? undefined : slot.app?.version),
       schedulerHosts: await this.#readSchedulerHosts(),
+      silentHosts: predecessor === null ? [] : await this.#findSilentHosts(predecessor),
       readAgents: () => this.#readAgents(),
     });
     if (app === null) return;
-    await this.#send('PUT', `${this.#nodeId}?force=true&partialUpdate=false`, JSON.stringify(app));
-    say(`asked Marathon to place the app ${this.#nodeId}`);
+
+    await this.#send('PUT', `${id}?force=true&partialUpdate=false`, JSON.stringify(app));
+    this.#options.say(
+      `asked Marathon to place the app ${id}${predecessor ? `, because ${other.id} is silent` : ''}`,
+    );
   }
 
-  #measureUnplaced(node: ShownApp | null): number {
+  /** @param version that of the app, if it has no task */
+  #measureUnplaced(id: string, version: string | undefined): number {
     const nowMs = this.#options.clock.monotonicMs();
-    if (node === null || liveTasksOf(node).length > 0) this.#unplaced = null;
-    else if (this.#unplaced?.version !== node.version)
-      this.#unplaced = { version: node.version, sinceMs: nowMs };
+    if (version === undefined) this.#unplaced.delete(id);
+    else if (this.#unplaced.get(id)?.version !== version) this.#unplaced.set(id, { version, sinceMs: nowMs });
 
-    return nowMs - (this.#unplaced?.sinceMs ?? nowMs);
+    return nowMs - (this.#unplaced.get(id)?.sinceMs ?? nowMs);
+  }
+
+  /** Hosts often die together, and a task that is sent to one of them stages until Mesos gives it up. */
+  async #findSilentHosts(predecessor: ShownApp): Promise<readonly string[]> {
+    const agents = (await this.#readAgents()) ?? [];
+    const roomy = agents.filter(({ cpus, mem }) => cpus >= predecessor.cpus && mem >= predecessor.mem);
+
+    const silent = await Promise.all(
+      roomy.slice(0, KNOCKS_MAX).map(async ({ host, door }) => {
+        const isSilent = door !== null && (await this.#options.knock(door)) !== 'accepted';
+        return isSilent ? [host] : [];
+      }),
+    );
+    return [...new Set([...liveTasksOf(predecessor).map(({ host }) => host), ...silent.flat()])].toSorted();
   }
 
   async #readAgents(): Promise<readonly AgentRoom[] | null> {
-    const { clock, readAgents } = this.#options;
+    const { clock, master } = this.#options;
     const atMs = clock.monotonicMs();
     if (this.#agents === null || atMs - this.#agents.atMs >= AGENTS_KEPT_MS)
-      this.#agents = { room: await readAgents().catch(() => null), atMs };
+      this.#agents = { room: await master.readAgents().catch(() => null), atMs };
 
     return this.#agents.room;
   }

@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
+import { posix } from 'node:path';
 import * as z from 'zod';
 import { exitStatusIn } from '../../protocol/task-exit.ts';
 import { constraintsSchema, hostPatternIn, isRunning } from '../http/marathon.ts';
-import type { AgentRoom } from './agent-room.ts';
 import {
   currentFailureOf,
   HOSTS_VARIABLE,
@@ -13,6 +13,7 @@ import {
   searchOf,
   UNFIT_AGENT,
 } from './first-node-app.ts';
+import type { AgentRoom } from './master-questions.ts';
 
 /*
  * Finds an agent for the first node. Marathon has no preferences, and would restart the node for ever on an agent that
@@ -27,13 +28,25 @@ export const RETRY_MS = 120_000;
 export const UNUSED_ROOM_MS = 600_000;
 const REFUSALS_MAX = 100;
 
-const definitionSchema = z.looseObject({ constraints: constraintsSchema });
+const definitionSchema = z.looseObject({
+  id: z.string(),
+  cpus: z.number(),
+  mem: z.number(),
+  constraints: constraintsSchema,
+  secrets: z.record(z.string(), z.object({ source: z.string() })).default({}),
+});
+type Definition = z.infer<typeof definitionSchema>;
+type Size = Pick<Definition, 'cpus' | 'mem'>;
 
 export interface Surroundings {
+  /** The ID of the node's app, with its leading slash. */
+  readonly id: string;
   /** How long this version of the node's app has been without a task. */
   readonly unplacedMs: number;
   /** For each scheduler of an etcd, the pattern of the agents that have its keys. An empty one stands for all. */
   readonly schedulerHosts: readonly string[];
+  /** For a successor, the hosts that have fallen silent. Mesos offers them for minutes. */
+  readonly silentHosts: readonly string[];
   /** Resolves with `null` if the master does not tell. */
   readonly readAgents: () => Promise<readonly AgentRoom[] | null>;
 }
@@ -42,6 +55,8 @@ export interface Surroundings {
 interface Wishes {
   readonly allowed: string;
   readonly avoided: readonly string[];
+  /** These are never accepted. */
+  readonly silentHosts: readonly string[];
 }
 
 /**
@@ -57,26 +72,35 @@ export async function nextNodeApp(
   const wishes = wishesOf(controlPlane, surroundings);
   const { allowed } = wishes;
   const digest = hash('sha256', `${definition} ${allowed}`).slice(0, 16);
+  const app = definitionSchema.parse(JSON.parse(definition));
 
-  const first: Search = { definition: digest, concessions: 0, refusals: [] };
   const current = node && searchOf(node);
-  const isCurrent = node !== null && current?.definition === first.definition;
-  const search = isCurrent ? await nextSearch(current, node, wishes, surroundings) : first;
+  const isCurrent = node !== null && current?.definition === digest;
+  const search = isCurrent
+    ? await nextSearch(current, node, wishes, surroundings)
+    : await firstSearch(digest, app, wishes, surroundings);
   if (search === null) return null;
 
   const avoided = avoidedBy(search, wishes);
-  const app = definitionSchema.parse(JSON.parse(definition));
   return {
-    ...app,
+    ...renamed(app, surroundings.id.slice(1)),
     constraints: [...app.constraints, ...hostRule('LIKE', allowed), ...hostRule('UNLIKE', avoided)],
-    // Kubernetes has given the node up long before Mesos does.
-    unreachableStrategy: { inactiveAfterSeconds: 0, expungeAfterSeconds: 0 },
     labels: { [SEARCH_LABEL]: JSON.stringify(search) },
   };
 }
 
+/** DC/OS shows an app only the secrets in the folder of its own name, or of a group that it is in. */
+function renamed(app: Definition, id: string): Definition {
+  const secrets = Object.entries(app.secrets).map(([name, { source }]) => {
+    const isOwn = posix.dirname(source) === app.id;
+    return [name, { source: isOwn ? posix.join(id, posix.basename(source)) : source }] as const;
+  });
+
+  return { ...app, id, secrets: Object.fromEntries(secrets) };
+}
+
 /** The node first accepts the keys of a scheduler, then those of the control plane, and at last its task. */
-function wishesOf(controlPlane: ShownApp, { schedulerHosts }: Surroundings): Wishes {
+function wishesOf(controlPlane: ShownApp, { schedulerHosts, silentHosts }: Surroundings): Wishes {
   const schedulers = schedulerHosts.filter((pattern) => pattern !== '');
   const running = liveTasksOf(controlPlane).map(({ host }) => patternOf(host));
   const avoided = [
@@ -88,12 +112,29 @@ function wishesOf(controlPlane: ShownApp, { schedulerHosts }: Surroundings): Wis
   return {
     allowed: z.string().catch('').parse(controlPlane.env[HOSTS_VARIABLE]),
     avoided: avoided.filter((pattern) => pattern !== ''),
+    silentHosts,
   };
 }
 
-function avoidedBy({ concessions, refusals }: Search, { avoided }: Wishes): string {
-  const refusing = refusals.filter(({ isAvoided }) => isAvoided).map(({ host }) => patternOf(host));
-  return [...avoided.slice(concessions), ...refusing].map((pattern) => `(${pattern})`).join('|');
+function avoidedBy({ concessions, refusals }: Search, { avoided, silentHosts }: Wishes): string {
+  const refusing = refusals.filter(({ isAvoided }) => isAvoided).map(({ host }) => host);
+  const unusable = [...refusing, ...silentHosts].map(patternOf);
+  return [...avoided.slice(concessions), ...unusable].map((pattern) => `(${pattern})`).join('|');
+}
+
+/** Pods wait for a successor, so it takes the best place that has room now. */
+async function firstSearch(
+  definition: string,
+  size: Size,
+  wishes: Wishes,
+  { readAgents }: Surroundings,
+): Promise<Search> {
+  const first: Search = { definition, concessions: 0, refusals: [] };
+  if (wishes.silentHosts.length === 0) return first;
+
+  const agents = await readAgents();
+  const searches = [first, ...wishes.avoided.map((_, at) => ({ ...first, concessions: at + 1 }))];
+  return searches.find((search) => hasRoom(agents, size, search, wishes)) ?? first;
 }
 
 async function nextSearch(
@@ -138,7 +179,7 @@ async function nextSearch(
 /** Whether an agent that this search admits could run the node, or `null` if that is not known. */
 function hasRoom(
   agents: readonly AgentRoom[] | null,
-  node: ShownApp,
+  node: Size,
   search: Search,
   wishes: Wishes,
 ): boolean | null {

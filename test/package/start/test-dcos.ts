@@ -22,12 +22,15 @@ import { buildImageStandIn, type ImageStandIn } from './image-stand-in.ts';
 
 export const WAIT_MS_MAX = 200_000;
 export const AGENT = { cpus: 4, memMb: 8192, diskMb: 16_384 } as const;
+/** Mesos gives a silent host up after five minutes, and offers it until then. */
+export const PINGS_OF_DCOS = { agentPingTimeoutMs: 15_000, agentPingTimeoutsMax: 20 } as const;
 const POLL_MS = 250;
 
 export interface SchedulerTask extends SchedulerProcess {
   readonly sandbox: string;
 }
-type KeptScheduler = Task & { readonly scheduler: SchedulerTask };
+/** It runs outside Mesos, but stands for a task on `agent`. */
+type KeptScheduler = Task & { readonly scheduler: SchedulerTask; readonly agent: string };
 
 /**
  * The parts of DC/OS that a rendered app needs. Apps and the members' tasks run under its seccomp profile. The agents
@@ -74,8 +77,7 @@ export async function startTestDcos(
       directory: path.join(directory, 'mesos'),
       zookeeper: `zk://${zooKeeper.address}/mesos`,
       agents,
-      // No agent fails in these tests, so a slow agent should not be marked unreachable.
-      agentPingTimeoutMs: 15_000,
+      ...PINGS_OF_DCOS,
     },
     await withConfinedShell(directory),
   );
@@ -84,7 +86,7 @@ export async function startTestDcos(
   const images = new Map<string, ImageStandIn>();
   const choices = await writeOpenChoices(directory);
   let bundle: string | undefined;
-  const launch = async (app: MarathonApp): Promise<KeptScheduler> => {
+  const launch = async (app: MarathonApp, agent: string): Promise<KeptScheduler> => {
     const sandbox = await mkdtemp(path.join(directory, 'sandbox-'));
     if (bundle !== undefined) await cp(bundle, path.join(sandbox, '.ssl/ca-bundle.crt'));
     await provideVolumes(app, sandbox, secretsDirectory);
@@ -110,7 +112,7 @@ export async function startTestDcos(
       const how = code === null ? 'terminated with signal Killed' : `exited with status ${code}`;
       return { state: code === 0 ? 'TASK_FINISHED' : 'TASK_FAILED', message: `Command ${how}` };
     });
-    return { scheduler, host: '127.0.0.1', ports: [port], ended, kill: scheduler.stop };
+    return { scheduler, agent, host: '127.0.0.1', ports: [port], ended, kill: scheduler.stop };
   };
   const launches: Promise<KeptScheduler>[] = [];
   context.onTestFinished(async () => {
@@ -119,8 +121,8 @@ export async function startTestDcos(
   const marathon = keepApps(context, {
     hasSecrets: variant === 'enterprise',
     hosts: () => agents.map(({ hostname }) => hostname),
-    launch: (app: MarathonApp) => {
-      const task = launch(app);
+    launch: (app: MarathonApp, agent) => {
+      const task = launch(app, agent);
       launches.push(task);
       return task;
     },

@@ -6,17 +6,19 @@ import {
 } from '../../../scripts/package/kubernetes-app.ts';
 import { EXAMPLE_DOWNLOADS } from '../../../scripts/package/universe-files.ts';
 import { createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
-import type { AgentRoom } from '../../../src/runtime/kubernetes/agent-room.ts';
 import { shownAppSchema } from '../../../src/runtime/kubernetes/first-node-app.ts';
+import type { AgentRoom } from '../../../src/runtime/kubernetes/master-questions.ts';
 import { NodeKeeper } from '../../../src/runtime/kubernetes/node-keeper.ts';
 import { explainMissingNode } from '../../../src/runtime/kubernetes/node-notice.ts';
 import { RETRY_MS, UNPLACED_MS, UNUSED_ROOM_MS } from '../../../src/runtime/kubernetes/node-search.ts';
 import { keepApps, type Task } from '../../package/marathon.ts';
 import { serveMarathon } from '../../package/marathon-api.ts';
 import { clock, until } from '../../wait.ts';
+import { createFakeNodes } from './fake-nodes.ts';
 
 const PLANE = '/team/kube';
 const NODE = '/team/kube-first-node';
+const NEXT = '/team/kube-next-node';
 const WAIT_MS = 60_000;
 
 const planeWith = (node: object = {}, kubernetes: object = {}): KubernetesApp =>
@@ -28,6 +30,7 @@ const planeWith = (node: object = {}, kubernetes: object = {}): KubernetesApp =>
 /** Marathon tries the hosts in their order. */
 async function startSite(context: TestContext, hosts: string[], exitCodes = new Map<string, number>()) {
   const apps = keepApps<KubernetesApp, Task & { end(state: string): void }>(context, {
+    hasSecrets: true,
     hosts: () => hosts,
     passes: () => Promise.resolve(true),
     launch: ({ id }, host) => {
@@ -51,16 +54,22 @@ async function startSite(context: TestContext, hosts: string[], exitCodes = new 
   let nowMs = 0;
   const said: string[] = [];
   const master = { agents: [] as readonly AgentRoom[] | null };
+  const nodes = createFakeNodes();
   const keeper = new NodeKeeper({
+    api: nodes.api,
+    knock: nodes.knock,
     marathonUrl: `http://127.0.0.1:${await serveMarathon(context, apps)}`,
     appId: PLANE,
     transport,
     clock: { ...clock, monotonicMs: () => nowMs, sleep: () => Promise.resolve() },
-    readAgents: () => (master.agents ? Promise.resolve(master.agents) : Promise.reject(new Error('down'))),
+    master: {
+      readAgents: () => (master.agents ? Promise.resolve(master.agents) : Promise.reject(new Error('down'))),
+      readTaskStates: () => Promise.resolve([]),
+    },
     say: (line) => said.push(line),
   });
   const shown = () => shownAppSchema.safeParse(apps.answer(`/v2/apps${NODE}`)).data?.app ?? null;
-  const stepUntil = <T>(what: string, find: () => T) =>
+  const stepUntil = <T>(what: string, find: () => T | undefined) =>
     until(what, WAIT_MS, async () => {
       await keeper.step();
       return find();
@@ -70,6 +79,7 @@ async function startSite(context: TestContext, hosts: string[], exitCodes = new 
     apps,
     keeper,
     master,
+    nodes,
     said,
     shown,
     stepUntil,
@@ -145,7 +155,7 @@ test('the node keeps off the agents of every scheduler', async (context) => {
   expect(await site.placed()).toBe('a');
 });
 
-const ROOM = { host: 'a', cpus: 2, mem: 4096 };
+const ROOM = { host: 'a', cpus: 2, mem: 4096, door: null };
 
 test.for([
   ['has room', [ROOM], UNUSED_ROOM_MS],
@@ -250,4 +260,93 @@ test('somebody else’s app of that name is left alone', async (context) => {
 
   expect(site.shown()).toMatchObject({ cpus: 7 });
   expect(site.said).toEqual([expect.stringContaining('somebody else has created')]);
+});
+
+/** The node serves on `a`, and every other host has room. */
+async function startServing(context: TestContext, hosts: string[], node: object = {}) {
+  const site = await startSite(context, hosts);
+  site.master.agents = hosts.map((host) => ({ ...ROOM, host, door: { host, port: 5051 } }));
+  await site.install(planeWith(node));
+  expect(await site.placed()).toBe('a');
+  site.nodes.join('a', { taskId: site.shown()?.tasks[0]?.id ?? '', hasWork: true });
+
+  const successor = async (): Promise<string> => {
+    const host = await site.stepUntil('a successor', () => site.apps.running(NEXT)[0]?.host);
+    site.nodes.join(host);
+    await site.keeper.step();
+    return host;
+  };
+  const nodeApps = (): readonly string[] => [NODE, NEXT].filter((id) => site.apps.answer(`/v2/apps${id}`));
+  return { ...site, successor, nodeApps };
+}
+
+test('a silent node gets a successor at once, and its app goes when Mesos has given it up', async (context) => {
+  const hosts = ['keys.1', 'a', 'dead', 'b', 'c'];
+  const site = await startServing(context, hosts, { 'secrets-directory': '' });
+  const [task] = site.apps.running(NODE);
+
+  site.nodes.silence('a', 'dead');
+  expect(await site.successor()).toBe('b');
+  expect(site.apps.running(NODE)).toEqual([task]);
+  expect(site.apps.answer(`/v2/apps${NEXT}`)).toMatchObject({
+    app: { secrets: { 'ca-crt': { source: 'team/kube-next-node/ca-crt' } } },
+  });
+
+  hosts.splice(1, 2);
+  task?.end('TASK_UNREACHABLE');
+  await site.stepUntil('one app', () => site.nodeApps().length === 1);
+  await site.pass(RETRY_MS);
+  expect(site.nodeApps()).toEqual([NEXT]);
+
+  site.nodes.silence('b');
+  expect(await site.placed()).toBe('c');
+});
+
+test('a successor does not wait for agents that have no room', async (context) => {
+  const site = await startServing(context, ['keys.1', 'keys.2', 'a']);
+
+  site.nodes.silence('a');
+
+  expect(await site.successor()).toBe('keys.2');
+});
+
+test('a node that was only cut off keeps its pods, and its successor stays for as long as it has some', async (context) => {
+  const site = await startServing(context, ['keys.1', 'a', 'b']);
+  const tasks = site.apps.running(NODE);
+  site.nodes.silence('a');
+  await site.successor();
+
+  site.nodes.join('a', { hasWork: true });
+  site.nodes.join('b', { hasWork: true });
+  await site.pass(RETRY_MS);
+  expect(site.nodeApps()).toEqual([NODE, NEXT]);
+
+  site.nodes.join('b');
+  await site.keeper.step();
+  expect(site.nodeApps()).toEqual([NODE]);
+  expect(site.apps.running(NODE)).toEqual(tasks);
+});
+
+test.for([
+  ['etcd has taken no heartbeat', { isOverdue: true }],
+  ['a firewall hides its kubelet', { answer: 'silent' }],
+  ['the silent Node is an earlier task’s', { isOverdue: true, answer: 'refused', taskId: 'earlier' }],
+] as const)('there is no successor if %s', async ([, state], context) => {
+  const site = await startServing(context, ['keys.1', 'a', 'b']);
+
+  site.nodes.join('a', state);
+  await site.pass(RETRY_MS);
+
+  expect(site.nodeApps()).toEqual([NODE]);
+});
+
+test('an uninstall removes the node and its successor', async (context) => {
+  const site = await startServing(context, ['keys.1', 'a', 'b']);
+  site.nodes.silence('a');
+  await site.successor();
+
+  await site.apps.remove(PLANE);
+  await site.keeper.run(AbortSignal.abort());
+
+  expect(site.nodeApps()).toEqual([]);
 });

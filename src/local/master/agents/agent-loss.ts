@@ -1,6 +1,6 @@
 import { keepNewest } from '../../../base/newest-entries.ts';
+import { isTerminal } from '../../../mesos/terminal-states.ts';
 import type { AgentDescription } from '../../messages/messages.ts';
-import { isTerminal } from '../../messages/terminal-states.ts';
 import { rescindInverseOffers } from '../offers/inverse-offers.ts';
 import { pidOfAgent } from '../state/master-info.ts';
 import {

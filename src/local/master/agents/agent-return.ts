@@ -1,6 +1,6 @@
+import { isTerminal } from '../../../mesos/terminal-states.ts';
 import type { FrameworkInfo } from '../../../mesos/wire.ts';
 import type { AgentExecutor, AgentOperation, AgentTask } from '../../messages/messages.ts';
-import { isTerminal } from '../../messages/terminal-states.ts';
 import { applyToTotal } from '../../resources/operations.ts';
 import { type Agent, createFramework, executorKey, type Master, type Task } from '../state/master-state.ts';
 import { sendOperationStatus, sendTaskUpdate, sendToAgent } from '../state/sending.ts';

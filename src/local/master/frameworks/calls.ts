@@ -1,5 +1,5 @@
+import { isTerminal } from '../../../mesos/terminal-states.ts';
 import type { Call } from '../../../mesos/wire.ts';
-import { isTerminal } from '../../messages/terminal-states.ts';
 import { registrationRefusal } from '../access/authorization.ts';
 import { acceptOffers, declineOffers } from '../offers/accept.ts';
 import { answerInverseOffers } from '../offers/inverse-offers.ts';

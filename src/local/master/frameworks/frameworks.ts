@@ -1,6 +1,6 @@
 import { keepNewest } from '../../../base/newest-entries.ts';
+import { isTerminal } from '../../../mesos/terminal-states.ts';
 import type { FrameworkInfo } from '../../../mesos/wire.ts';
-import { isTerminal } from '../../messages/terminal-states.ts';
 import { registrationRefusal } from '../access/authorization.ts';
 import { forgetInverseOffers } from '../offers/inverse-offers.ts';
 import { masterInfoInV1 } from '../state/master-info.ts';

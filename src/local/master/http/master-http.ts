@@ -30,7 +30,7 @@ export function answerRequest(master: Master, request: Request): void {
 }
 
 function route(master: Master, request: Request): Reply | Streaming {
-  const [path = ''] = request.path.split('?', 1);
+  const [path = '', query] = request.path.split('?');
   const endpoint = path.startsWith('/master/') ? path.slice('/master'.length) : path;
   const realm = REALMS.get(endpoint) ?? null;
   const sender = principalOf(master.config.authentication, realm, request.headers['authorization']);
@@ -49,7 +49,7 @@ function route(master: Master, request: Request): Reply | Streaming {
     case '/slaves':
       return json(showSlaves(master));
     case '/tasks':
-      return json(showTasks(master, principal));
+      return json(showTasks(master, principal, new URLSearchParams(query).get('task_id')));
     case '/roles':
       return json(showRoles(master));
     case '/flags':

@@ -83,7 +83,7 @@ export function showRoles(master: Master) {
 /** Mesos's default limit on the number of tasks in a `/tasks` response. */
 const TASKS_MAX = 100;
 
-export function showTasks(master: Master, principal: string | null) {
+export function showTasks(master: Master, principal: string | null, taskId: string | null) {
   const frameworks = [
     ...visibleFrameworks(master, principal, master.frameworks),
     ...visibleFrameworks(master, principal, master.completedFrameworks),
@@ -93,7 +93,8 @@ export function showTasks(master: Master, principal: string | null) {
     const all = [...newestFirst(known), ...newestFirst(unreachableTasks), ...completedTasks.toReversed()];
     return visibleTasks(master, principal, framework, all);
   });
-  return { tasks: tasks.slice(0, TASKS_MAX).map(showTask) };
+  const selected = tasks.filter(({ info }) => taskId === null || info.task_id.value === taskId);
+  return { tasks: selected.slice(0, TASKS_MAX).map(showTask) };
 }
 
 function showSlave(master: Master, agent: Agent) {

@@ -1,5 +1,5 @@
+import { isTerminal } from '../../../mesos/terminal-states.ts';
 import type { Filters, InverseOffer } from '../../../mesos/wire.ts';
-import { isTerminal } from '../../messages/terminal-states.ts';
 import { urlOfAgent } from '../state/master-info.ts';
 import type { Agent, Framework, InverseAnswer, Master } from '../state/master-state.ts';
 import { sendEvent } from '../state/sending.ts';

@@ -1,4 +1,4 @@
-import { isTerminal } from '../../messages/terminal-states.ts';
+import { isTerminal } from '../../../mesos/terminal-states.ts';
 import {
   addResources,
   type Resources,

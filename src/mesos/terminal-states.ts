@@ -1,6 +1,6 @@
-import type { TaskState } from '../../mesos/wire.ts';
+import type { TaskState } from './wire.ts';
 
-const TERMINAL: ReadonlySet<TaskState> = new Set([
+const TERMINAL: ReadonlySet<string> = new Set<TaskState>([
   'TASK_FINISHED',
   'TASK_FAILED',
   'TASK_KILLED',
@@ -12,6 +12,6 @@ const TERMINAL: ReadonlySet<TaskState> = new Set([
 ]);
 
 /** Whether a task in this state will never run again. */
-export function isTerminal(state: TaskState): boolean {
+export function isTerminal(state: string): boolean {
   return TERMINAL.has(state);
 }

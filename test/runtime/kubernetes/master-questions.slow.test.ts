@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
-import { readAgentRoom } from '../../../src/runtime/kubernetes/agent-room.ts';
+import { createMasterQuestions } from '../../../src/runtime/kubernetes/master-questions.ts';
 import { startMesos } from '../../mesos-under-test.ts';
 import { temporaryDirectory } from '../../proxy/proxy-process.ts';
 import { clock, until } from '../../wait.ts';
@@ -14,7 +14,11 @@ test('an agent has room only while the master offers it', async (context) => {
 
   await mesos.deactivateAgent(1);
 
-  const room = await until('the agents', 60_000, () => readAgentRoom(mesos.masterUrl, { transport, clock }));
-  expect(room).toEqual([{ host: 'a', cpus: 2, mem: 4096 }]);
-  await expect(readAgentRoom('', { transport, clock })).rejects.toThrow();
+  const master = createMasterQuestions(mesos.masterUrl, { transport, clock });
+  const door = { host: '127.0.0.1', port: mesos.agents[0]?.port };
+  expect(await until('the agents', 60_000, master.readAgents)).toEqual([
+    { host: 'a', cpus: 2, mem: 4096, door },
+  ]);
+  expect(await master.readTaskStates('no such&task')).toEqual([]);
+  await expect(createMasterQuestions('', { transport, clock }).readAgents()).rejects.toThrow();
 });

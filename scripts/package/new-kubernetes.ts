@@ -1,0 +1,65 @@
+import { describeError } from '../../src/base/errors.ts';
+import { patternOf } from '../../src/install/keys/agents.ts';
+import { settingsOf } from '../../src/install/start/changes.ts';
+import { DEFAULT_CLUSTER_SIZE } from '../../src/protocol/identifiers.ts';
+import type { JsonObject } from '../../src/runtime/dcos/package-template.ts';
+import { DEFINITION_VARIABLE } from '../../src/runtime/kubernetes/first-node-app.ts';
+import { readSiteRoom, type SiteRoom, type Size } from './agent-room.ts';
+import { type Demand, layOut } from './control-plane-layout.ts';
+import { renderKubernetes } from './kubernetes-app.ts';
+import { render } from './render.ts';
+import type { Site } from './site.ts';
+import { EXAMPLE_DOWNLOADS } from './universe-files.ts';
+
+/* The options that a Kubernetes gets once, from the agents that the site has when it is first prepared. */
+
+export interface NewKubernetes {
+  /** The options that it has so far. */
+  readonly options: JsonObject;
+  /** Older keys may lie on every agent, and a delivery must go on looking after them there. */
+  readonly choosesHosts: boolean;
+  readonly isEtcdInstalled: boolean;
+  /** The options of the site's other Kubernetes clusters. */
+  readonly others: readonly JsonObject[];
+}
+
+/** Returns options of the section `kubernetes`. */
+export async function fitToSite(site: Site, kubernetes: NewKubernetes): Promise<JsonObject> {
+  const { agents, areListed } = await readSiteRoom().catch((error: unknown): SiteRoom => {
+    const keys = kubernetes.choosesHosts ? ', and every agent gets their keys' : '';
+    process.stderr.write(
+      `warning: two control planes are assumed to fit${keys}, because ${describeError(error)}\n`,
+    );
+    return { agents: [], areListed: false };
+  });
+
+  const { hosts, hasTwo, portPrefix } = layOut(agents, demandOf(site, kubernetes, areListed));
+  return {
+    ...(hosts.length > 0 && { 'hostname-pattern': patternOf(hosts) }),
+    // Otherwise a further Kubernetes would get those of the first, which are the package's defaults.
+    ...(kubernetes.others.length > 0 && { instances: '', 'port-prefix': '' }),
+    ...(hasTwo && { instances: 2 }),
+    ...(hasTwo && portPrefix !== null && { 'port-prefix': portPrefix }),
+  };
+}
+
+function demandOf(site: Site, kubernetes: NewKubernetes, areListed: boolean): Demand {
+  const { options, choosesHosts, isEtcdInstalled, others } = kubernetes;
+  const plane = renderKubernetes(options);
+  const node = plane.env[DEFINITION_VARIABLE];
+
+  const { size, cpus, memMb } = site.setup.options;
+  const scheduler = render(site.options, EXAMPLE_DOWNLOADS);
+  const etcd = [
+    { size: { cpus, mem: memMb }, count: size ?? DEFAULT_CLUSTER_SIZE },
+    { size: scheduler, count: scheduler.instances },
+  ];
+
+  return {
+    plane,
+    node: node ? (JSON.parse(node) as Size) : null,
+    etcd: isEtcdInstalled ? [] : etcd,
+    choosesHosts: choosesHosts && areListed,
+    takenPrefixes: others.map((other) => Number(settingsOf(other)['kubernetes.port-prefix'])),
+  };
+}
