@@ -152,6 +152,18 @@ interface Attachment {
   readonly site: DcosSite;
 }
 
+/** One Marathon has the apps of both. */
+function answerOf(
+  { marathon }: TestDcos,
+  kubernetes: DcosShell['kubernetes'],
+): (path: string) => object | null {
+  return (path) => {
+    const [ofEtcd, ofKubernetes] = [marathon.answer(path), kubernetes.answer(path)];
+    if (!/^\/v2\/apps(\?|$)/.test(path)) return ofEtcd ?? ofKubernetes;
+    return { apps: [ofEtcd, ofKubernetes].flatMap((list) => Object(list).apps) };
+  };
+}
+
 async function attachDcos(
   context: TestContext,
   dcos: TestDcos,
@@ -159,11 +171,7 @@ async function attachDcos(
   { variant, home }: Attachment,
 ): Promise<void> {
   const keeperOf = (id: string) => (basename(id) === 'etcd' ? dcos.marathon : kubernetes);
-  const answer = (path: string): object | null => {
-    const [ofEtcd, ofKubernetes] = [dcos.marathon.answer(path), kubernetes.answer(path)];
-    if (path !== '/v2/apps') return ofEtcd ?? ofKubernetes;
-    return { apps: [ofEtcd, ofKubernetes].flatMap((list) => Object(list).apps) };
-  };
+  const answer = answerOf(dcos, kubernetes);
 
   const cosmos = await startCosmos(context, {
     repository: join(home, 'www/etcd/repo.json'),
@@ -209,7 +217,7 @@ async function keepKubernetes(
   });
   const marathon: Marathon = startMarathon({
     masterUrl: dcos.mesos.masterUrl,
-    apiPort: await serveMarathon(context, apps),
+    apiPort: await serveMarathon(context, { ...apps, answer: answerOf(dcos, apps) }),
     programs: (_name, uri) => join(home, 'www', new URL(uri).pathname),
     secrets: join(home, 'provided'),
     image: join(home, 'images'),
