@@ -18,7 +18,7 @@ import { type Marathon, startMarathon, type Task } from '../../scripts/kubernete
 import type { KubernetesApp } from '../../scripts/package/kubernetes-app.ts';
 import { KUBECTL_ZIP } from '../../scripts/package/kubernetes-files.ts';
 import { lineOf } from '../../src/base/shell-quote.ts';
-import type { LocalAgentOptions, LocalCluster } from '../../src/local/cluster/local-cluster.ts';
+import type { LocalAgentOptions } from '../../src/local/cluster/local-cluster.ts';
 import { PROGRAM } from '../built-program.ts';
 import { LOGIN, startAdminRouter } from '../cli/admin-router.ts';
 import { agentNames } from '../e2e/small-agents.ts';
@@ -49,8 +49,8 @@ export interface DcosSite {
   readonly nodeHosts: readonly string[];
   /** Whether each control plane has a network of its own, so that all can have the same ports. */
   readonly isolatesPlanes: boolean;
-  /** Changes the agents before anything is installed. */
-  readonly prepare: (mesos: LocalCluster) => Promise<void>;
+  /** The indexes of those that are not running at first. */
+  readonly stoppedAgents: readonly number[];
 }
 
 /** The node shares its agent with a member. */
@@ -59,7 +59,7 @@ const SMALL_SITE: DcosSite = {
   planeHosts: agentNames(2),
   nodeHosts: [NODE_HOST],
   isolatesPlanes: false,
-  prepare: (mesos) => mesos.shutDownAgent(LATER_AGENT),
+  stoppedAgents: [LATER_AGENT],
 };
 
 export interface DcosShell {
@@ -88,7 +88,7 @@ export async function openDcosShell(
   const features = { servesFiles: variant === 'open', switchesUser: variant === 'open' };
   const agents = site.agents.map((agent) => ({ ...AGENT, ...features, ...agent }));
   const dcos = await startTestDcos(context, agents, { variant, switchesUser: true });
-  await site.prepare(dcos.mesos);
+  for (const index of site.stoppedAgents) await dcos.mesos.shutDownAgent(index);
 
   const [home, archive] = [join(dcos.directory, 'home'), join(dcos.directory, 'archive')];
   mkdirSync(archive);

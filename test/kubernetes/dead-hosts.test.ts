@@ -6,7 +6,7 @@ import { MINUTE_MS } from '../../src/base/duration.ts';
 import { lineOf } from '../../src/base/shell-quote.ts';
 import { type PublishedView, publishedViewSchema } from '../../src/protocol/api/view.ts';
 import { lacksZooKeeper, skipUnless } from '../needs.ts';
-import { clock, until } from '../wait.ts';
+import { clock, GiveUp, until } from '../wait.ts';
 import { type DcosShell, openDcosShell, typeThreeCommands } from './dcos-shell.ts';
 import { podOf, runInPrivateMachine, STEP_MS_MAX } from './pod-trial.ts';
 import { cutPower, FIVE_HOSTS } from './power.ts';
@@ -157,7 +157,8 @@ async function measure(
 async function expectUnnoticed({ dcos: { mesos } }: DcosShell): Promise<void> {
   const state: unknown = await (await fetch(`${mesos.masterUrl}/state`)).json();
 
-  expect(state).toMatchObject({ activated_slaves: mesos.agents.length });
+  if (Object(state).activated_slaves !== mesos.agents.length)
+    throw new GiveUp('Mesos has noticed the dead host');
 }
 
 async function runsOn({ type }: DcosShell, app: string, host: string): Promise<boolean> {

@@ -11,19 +11,16 @@ const PORTS_OF_DCOS = [1025, 32_000] as const;
 
 /** The members are on the first three, because the others' disks are too small. */
 export const FIVE_HOSTS: DcosSite = {
-  agents: [
-    ...agentNames(3).map((hostname) => ({ hostname, ports: PORTS_OF_DCOS })),
-    ...NODE_HOSTS.map((hostname) => ({ hostname, ports: PORTS_OF_DCOS, diskMb: 100 })),
-  ],
+  agents: [...agentNames(3), ...NODE_HOSTS].map((hostname, index) => ({
+    hostname,
+    ip: `127.0.0.${11 + index}`,
+    ports: PORTS_OF_DCOS,
+    ...(NODE_HOSTS.includes(hostname) && { diskMb: 100 }),
+  })),
   planeHosts: agentNames(3),
   nodeHosts: NODE_HOSTS,
   isolatesPlanes: true,
-  prepare: async (mesos) => {
-    for (const index of mesos.agents.keys()) {
-      await mesos.terminateAgent(index, 'SIGTERM');
-      await mesos.restartAgent(index, `127.0.0.${11 + index}`);
-    }
-  },
+  stoppedAgents: [],
 };
 
 /** No connection is closed or refused. Returns a function that boots the host again. */

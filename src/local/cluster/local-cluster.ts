@@ -13,6 +13,8 @@ import type { LocalTask, MesosPrograms } from './mesos-programs.ts';
 
 export interface LocalAgentOptions {
   readonly hostname: string;
+  /** A loopback address. Defaults to 127.0.0.1. */
+  readonly ip?: string;
   readonly cpus: number;
   readonly memMb: number;
   readonly diskMb: number;

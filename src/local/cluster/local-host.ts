@@ -69,7 +69,13 @@ export async function createLocalHost(
     claimed?.release();
     throw error;
   });
-  const agent = { hostname, ip: '127.0.0.1', port: own.begin, ports, directory } satisfies LocalAgent;
+  const agent = {
+    hostname,
+    ip: options.ip ?? '127.0.0.1',
+    port: own.begin,
+    ports,
+    directory,
+  } satisfies LocalAgent;
   const marks = { ...world.variables, [HOST_VARIABLE]: mark };
   let identity: ProcessIdentity | null = null;
   let newestId: string | null = null;

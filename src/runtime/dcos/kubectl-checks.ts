@@ -2,13 +2,13 @@ import { CodedError, hasCode } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { undeliveredAdviceFor } from '../../protocol/delivered-keys.ts';
 import { ask } from '../http/marathon.ts';
+import { currentFailureOf, nodeIdsOf, type ShownApp, shownAppSchema } from '../kubernetes/first-node-app.ts';
 import {
-  currentFailureOf,
-  firstNodeIdOf,
-  type ShownApp,
-  shownAppSchema,
-} from '../kubernetes/first-node-app.ts';
-import { explainMissingNode, explainUnreachable, logCommandOf } from '../kubernetes/node-notice.ts';
+  explainMissingNode,
+  explainUnreachable,
+  logCommandOf,
+  type NodeApp,
+} from '../kubernetes/node-notice.ts';
 import { type ControlPlane, findControlPlane } from './control-plane.ts';
 import { findStalled } from './dead-hosts.ts';
 import { getRaw, type KubectlCall } from './kubectl-call.ts';
@@ -132,14 +132,18 @@ async function warnOfMissingNode(
   { cluster, app, warn }: KubectlCall,
   unreachable: readonly string[],
 ): Promise<void> {
-  try {
-    const { app: node } = await ask(cluster, firstNodeIdOf(app), '', shownAppSchema);
-    const stalled = await findStalled(node.tasks, cluster);
-    warn(explainMissingNode(app, node, { unreachable, stalled }));
-  } catch (error) {
-    if (hasCode(error, 'no-app')) warn(explainMissingNode(app, null));
-    else ignoreExpected(error);
-  }
+  const read = (id: string): Promise<readonly NodeApp[]> =>
+    ask(cluster, id, '', shownAppSchema).then(
+      (answer) => [{ ...answer.app, id }],
+      (error: unknown) => (hasCode(error, 'no-app') ? [] : Promise.reject(error)),
+    );
+  const apps = await Promise.all(nodeIdsOf(app).map(read)).catch(ignoreExpected);
+  if (apps === null) return;
+
+  // A version is a time, so this is the successor, if there is one.
+  const [node = null] = apps.flat().toSorted((a, b) => b.version.localeCompare(a.version));
+  const stalled = await findStalled(node?.tasks ?? [], cluster);
+  warn(explainMissingNode(app, node, { unreachable, stalled }));
 }
 
 /** The user's command needs no Marathon. */

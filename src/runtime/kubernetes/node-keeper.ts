@@ -145,14 +145,16 @@ export class NodeKeeper {
   async #findSilentHosts(predecessor: ShownApp): Promise<readonly string[]> {
     const agents = (await this.#readAgents()) ?? [];
     const roomy = agents.filter(({ cpus, mem }) => cpus >= predecessor.cpus && mem >= predecessor.mem);
+    const taken = liveTasksOf(predecessor).map(({ host }) => host);
+    const places = roomy.filter(({ host }) => !taken.includes(host)).slice(0, KNOCKS_MAX);
 
-    const silent = await Promise.all(
-      roomy.slice(0, KNOCKS_MAX).map(async ({ host, door }) => {
-        const isSilent = door !== null && (await this.#options.knock(door)) !== 'accepted';
-        return isSilent ? [host] : [];
-      }),
+    const answers = await Promise.all(
+      places.map(async ({ door }) => door && (await this.#options.knock(door))),
     );
-    return [...new Set([...liveTasksOf(predecessor).map(({ host }) => host), ...silent.flat()])].toSorted();
+    const silent = places.filter((_, at) => answers[at] === 'silent').map(({ host }) => host);
+
+    // A firewall looks the same, and must not leave the successor without a place.
+    return [...taken, ...(silent.length < places.length ? silent : [])].toSorted();
   }
 
   async #readAgents(): Promise<readonly AgentRoom[] | null> {

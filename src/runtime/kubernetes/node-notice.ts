@@ -2,14 +2,7 @@ import { quote } from '../../base/shell-quote.ts';
 import { exitStatusIn } from '../../protocol/task-exit.ts';
 import { deadHostAdvice, describeStalled } from '../dcos/dead-hosts.ts';
 import { appIdOf, type MarathonTask } from '../http/marathon.ts';
-import {
-  currentFailureOf,
-  firstNodeIdOf,
-  liveTasksOf,
-  type ShownApp,
-  searchOf,
-  UNFIT_AGENT,
-} from './first-node-app.ts';
+import { currentFailureOf, liveTasksOf, type ShownApp, searchOf, UNFIT_AGENT } from './first-node-app.ts';
 
 const HOSTS_SHOWN_MAX = 5;
 const NO_NODE = 'Kubernetes has no ready node, so pods stay Pending.';
@@ -33,6 +26,8 @@ export function explainUnreachable(names: readonly string[]): string {
   ].join('\n');
 }
 
+export type NodeApp = ShownApp & { readonly id: string };
+
 /** What is known of dead hosts. */
 interface Silences {
   /** The names of Nodes. */
@@ -46,7 +41,7 @@ interface Silences {
  */
 export function explainMissingNode(
   controlPlane: string,
-  node: ShownApp | null,
+  node: NodeApp | null,
   { unreachable, stalled }: Silences = { unreachable: [], stalled: [] },
 ): string {
   if (node === null || node.instances === 0) {
@@ -74,7 +69,7 @@ export function explainMissingNode(
     NO_NODE,
     ...failures,
     `The first node waits for an agent that can run it, with ${node.cpus} free CPUs and ${node.mem} MiB. It keeps trying.`,
-    `To see what the agents offer, run: dcos marathon debug details ${appIdOf(firstNodeIdOf(controlPlane))}`,
+    `To see what the agents offer, run: dcos marathon debug details ${appIdOf(node.id)}`,
   ].join('\n');
 }
 

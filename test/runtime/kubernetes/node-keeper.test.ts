@@ -212,7 +212,8 @@ test('unfit agents are passed over and named, and get another try', async (conte
   await site.install(planeWith({ 'hostname-pattern': '10\\..*' }));
   await site.stepUntil('both refusals', () => site.shown()?.constraints.join().includes('0\\.2'));
 
-  expect(explainMissingNode(PLANE, site.shown())).toMatch(
+  const shown = site.shown();
+  expect(explainMissingNode(PLANE, shown && { ...shown, id: NODE })).toMatch(
     /10.0.0.1 lacks .*containerd.*dcos task log --completed team_kube-first-node\S+ stderr\n.*10.0.0.2 lacks the keys.*\n.*waits for an agent/,
   );
 
@@ -308,6 +309,14 @@ test('a successor does not wait for agents that have no room', async (context) =
   site.nodes.silence('a');
 
   expect(await site.successor()).toBe('keys.2');
+});
+
+test('a firewall that hides all agents does not keep the successor away', async (context) => {
+  const site = await startServing(context, ['keys.1', 'a', 'b']);
+
+  site.nodes.silence('keys.1', 'a', 'b');
+
+  expect(await site.successor()).toBe('b');
 });
 
 test('a node that was only cut off keeps its pods, and its successor stays for as long as it has some', async (context) => {
