@@ -45,7 +45,7 @@ export async function prepareKubectl(call: KubectlCall): Promise<string> {
     const isServing = state === 'with-node' || state === 'without-node';
     const shown = mayAskMarathon(sighting) && !isServing ? await readControlPlane(call) : null;
 
-    if (shown === null || clock.monotonicMs() >= deadlineMs || !isStarting(shown, state, clock)) {
+    if (shown === null || clock.monotonicMs() >= deadlineMs || !isStarting(shown, sighting, clock)) {
       if (plane?.notice) warn(plane.notice);
       if (shown !== null && (plane === null || plane.state === 'absent')) warnOfFailure(shown, call);
       if (sighting !== null) await warnOfRisks(sighting, call);
@@ -101,12 +101,14 @@ async function readControlPlane({ cluster, app }: KubectlCall): Promise<ShownApp
   return await ask(cluster, app, '', shownAppSchema).then((answer) => answer.app, ignoreExpected);
 }
 
-function isStarting(shown: ShownApp, state: State, clock: Clock): boolean {
+function isStarting(shown: ShownApp, sighting: Sighting | null, clock: Clock): boolean {
   if (shown.instances === 0 || currentFailureOf(shown)) return false;
 
   const ageMs = clock.wallMs() - Date.parse(shown.versionInfo?.lastConfigChangeAt ?? '');
   const hasAnswered = shown.tasks.some((task) => task.healthCheckResults.some((result) => result?.alive));
-  return Math.abs(ageMs) < START_MS_MAX && (state === 'starting' || !hasAnswered);
+  // Marathon's health check passes long before the API is ready, and on a busy agent the first answers are slow.
+  const isWarmingUp = sighting?.plane.state === 'unready' || ['starting', 'slow'].includes(sighting?.state ?? '');
+  return Math.abs(ageMs) < START_MS_MAX && (isWarmingUp || !hasAnswered);
 }
 
 function warnOfFailure(shown: ShownApp, { warn }: KubectlCall): void {
