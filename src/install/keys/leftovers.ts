@@ -3,7 +3,7 @@ import path from 'node:path';
 import * as z from 'zod';
 import { SERVICE_NAME_FILE } from '../../protocol/delivered-keys.ts';
 import { OPTIONS_FILE, PROXY_FILE, PROXY_FOLDER } from '../../protocol/options/directory-options.ts';
-import { firstNodeIdOf } from '../../runtime/kubernetes/first-node-app.ts';
+import { nodeIdsOf } from '../../runtime/kubernetes/first-node-app.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { readValues, type Setup } from '../setup/setup.ts';
 import { homeOf, serviceOf } from '../setup/systemd.ts';
@@ -73,7 +73,7 @@ export async function leftoversOfApps(setup: Setup, apps: readonly App[]): Promi
   const isForNodes = (set: KeySet): boolean => set !== scheduler && set.app !== set.service;
   // An installed control plane may start its first node on any agent, at any time.
   const idsOf = (set: KeySet): readonly string[] =>
-    isForNodes(set) ? [set.app, set.service, firstNodeIdOf(set.service)] : [set.app];
+    isForNodes(set) ? [set.app, set.service, ...nodeIdsOf(set.service)] : [set.app];
 
   const notes: string[] = [];
   const uninstalled: KeySet[] = [];

@@ -45,7 +45,31 @@ const listOf = (...items: readonly object[]): object => ({ metadata: {}, items }
 const stepsFor = (port: number): string =>
   `dcos node deactivate agent-${port} && dcos marathon task stop --wipe kube.${port}`;
 
+test.skipIf(lacksKubectlSite)(
+  'dcos kubectl waits for a new control plane that is alive, but does not answer yet',
+  async (context) => {
+    const { site, plane, notices } = await start(context);
+    const tasks = [{ ...plane.task, healthCheckResults: [{ alive: true }] }];
+    site.apps.set('kubernetes', { tasks, versionInfo: { lastConfigChangeAt: new Date().toISOString() } });
+
+    const hasGivenUp = (): boolean =>
+      site.routerRequests.some(({ line }) => /apps\/kubernetes( |$)/.test(line));
+    plane.read = () => (hasGivenUp() ? listOf(nodeOf('a', 'True')) : null);
+
+    expect(await notices()).toContain('waiting for the control plane');
+  },
+);
+
 describe.skipIf(lacksKubectlSite)('dcos kubectl beside a dead node', () => {
+  test('reports on the first node’s successor', async (context) => {
+    const { site, plane, notices } = await start(context);
+    plane.read = () => listOf(nodeOf('127.0.0.1', 'Unknown'));
+    site.apps.set('kubernetes-first-node', { tasks: [plane.task] });
+    site.apps.set('kubernetes-next-node', { tasks: [], instances: 1, version: '2' });
+
+    expect(await notices()).toContain('dcos marathon debug details /kubernetes-next-node');
+  });
+
   test('names an unreachable Node, but none that is unready or out of service', async (context) => {
     const { plane, notices } = await start(context);
     const taints = [{ key: 'node.kubernetes.io/out-of-service' }];
