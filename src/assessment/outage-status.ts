@@ -1,4 +1,4 @@
-import { command, type Message, option, optionName, readMessage, sentences } from '../base/message.ts';
+import { command, type Message, option, readMessage, sentences } from '../base/message.ts';
 import { quote } from '../base/shell-quote.ts';
 import type { PublishedView } from '../protocol/api/view.ts';
 import type { RecoveryOutlook } from '../protocol/recovery/outlook.ts';
@@ -41,12 +41,14 @@ export function unreadLines({ unread, message }: RecoveryOutlook): readonly Stat
     : [statusLine('not read', highlight(unread, 'warning'))];
 }
 
-export function deadHostDelayText({ pingTimeoutMs }: RecoveryOutlook): Message {
+export function deadHostDelayText({ pingTimeoutMs, ifConfirmed }: RecoveryOutlook): Message {
   const time =
     pingTimeoutMs === undefined
       ? '75 seconds by default and 300 on DC/OS'
       : `${pingTimeoutMs / 1000} seconds on this cluster`;
-  return sentences`A dead host counts as unreachable once Mesos reports it, which takes ${time}, or after ${optionName('--reseed-timeout')}.`;
+  const delay = `A dead host counts as unreachable once Mesos reports it, which takes ${time}.`;
+  if (ifConfirmed === undefined) return delay;
+  return sentences`${delay} If you know that the hosts of all silent members are off, you need not wait: see ${command('recover --help')}.`;
 }
 
 /** The hosts that must be confirmed as off before a recovery. */

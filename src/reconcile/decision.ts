@@ -22,6 +22,8 @@ export type Want =
       readonly run: Pinned;
       /** Default: the configured resources. */
       readonly resources?: Seat['resources'];
+      /** The IDs of agents that must not get the seat, although Mesos offers them. */
+      readonly deadAgents?: readonly string[];
       readonly reason: string;
     }
   /** A new task on an existing seat. Requires an offer with the seat's reservation and volume. */

@@ -162,6 +162,8 @@ export interface MemberView {
   readonly failingMs: number;
   /** How long the supervisor has continuously reported that etcd is not serving clients, or 0 if etcd is serving. */
   readonly notServingMs: number;
+  /** For how long etcd was seen to run without a leader, without a break. Absent unless its last status shows that. */
+  readonly leaderlessMs?: number | undefined;
   /** What the member's linearizable reads show, as of its latest status. Absent if there is no such evidence. */
   readonly serving?: Serving;
   /** For how long the member was seen to pass those reads without a break, which takes a quorum. Default 0. */

@@ -128,6 +128,8 @@ export class SmallWorld {
   silentMs = 1_000;
   /** How long the responsive members have been reporting that they are not serving clients. */
   notServingMs = 0;
+  /** How long the members without a leader have been reporting that. */
+  leaderlessMs = 0;
   /** Mesos accepts kills, but they never arrive. */
   killsAreLost = false;
   archive: Observation['archive'] = null;
@@ -280,7 +282,9 @@ export class SmallWorld {
   private view(member: SmallMember): MemberView {
     if (!member.up)
       return { status: null, ageMs: Number.POSITIVE_INFINITY, failingMs: this.silentMs, notServingMs: 0 };
-    return { status: this.status(member), ageMs: 10, failingMs: 0, notServingMs: this.notServingMs };
+    const status = this.status(member);
+    const leaderlessMs = status.probe?.leaderId === null ? this.leaderlessMs : undefined;
+    return { status, ageMs: 10, failingMs: 0, notServingMs: this.notServingMs, leaderlessMs };
   }
 
   protected status(member: SmallMember): MemberStatus {

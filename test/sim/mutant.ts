@@ -143,6 +143,8 @@ export interface Modules {
     hasEnded(pass: Pass, seat: DraftSeat): boolean;
     voucherOf(pass: Pass, seat: DraftSeat): string | null;
   };
+  'src/reconcile/recovery/dead-agents.ts': typeof import('../../src/reconcile/recovery/dead-agents.ts');
+  'src/reconcile/recovery/witness.ts': { leaderlessMsOf(pass: Pass, fates: unknown): number | null };
   'src/reconcile/recovery/finish.ts': typeof import('../../src/reconcile/recovery/finish.ts');
   'src/reconcile/recovery/late-disks.ts': { lastQuorumAtMs(): null };
   'src/reconcile/recovery/lost-quorum.ts': typeof import('../../src/reconcile/recovery/lost-quorum.ts');

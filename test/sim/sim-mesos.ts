@@ -62,6 +62,8 @@ export interface SimAgent {
   start(): void;
   /** Kills the agent's process. Its containers keep running. */
   stop(): void;
+  /** Like `stop`, but no packet tells the master, which goes on offering the agent until its pings have failed. */
+  vanish(): void;
   /** Deletes the work directory, so that the agent registers with a new ID on its next start. */
   wipe(): void;
   /** The state in the work directory. It may be replaced while the agent is down. */
@@ -358,14 +360,14 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
       passToAgent({ kind: 'link-up' });
     };
 
-    const disconnect = () => {
+    const disconnect = (isNoticed = true) => {
       if (link === null) return;
       const { name, toAgent, toMaster } = link;
       link = null;
       toAgent.close();
       toMaster.close();
       links.delete(name);
-      passToMaster({ kind: 'agent-link-lost', link: name });
+      if (isNoticed) passToMaster({ kind: 'agent-link-lost', link: name });
       passToAgent({ kind: 'link-down' });
     };
 
@@ -384,11 +386,11 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
       connect();
     };
 
-    const stop = () => {
+    const stop = (isNoticed = true) => {
       if (machine === null) return;
       machine = null;
       tick.cancel();
-      disconnect();
+      disconnect(isNoticed);
     };
 
     return {
@@ -400,7 +402,8 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
       reserved: () =>
         (checkpoint?.totalResources ?? []).filter((resource) => (resource.reservations ?? []).length > 0),
       start,
-      stop,
+      stop: () => stop(),
+      vanish: () => stop(false),
       get checkpoint() {
         return checkpoint;
       },

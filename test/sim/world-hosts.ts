@@ -15,6 +15,8 @@ export interface HostControls {
   wipeAgent(host: string): void;
   /** Powers the host off until {@link startAgent} is called. The disk keeps its contents. */
   reboot(host: string): void;
+  /** Like {@link reboot}, but the master's connection to the agent seems to stay open. */
+  cutPowerSilently(host: string): void;
   /** Whether the host's power is off. */
   isOff(host: string): boolean;
   /** Switches the power off and deletes the disk. Returns the ID of the agent. */
@@ -101,6 +103,10 @@ export function createWorldHosts(
         startAgent(host);
       },
       reboot: powerOff,
+      cutPowerSilently: (host) => {
+        mesos.agentAt(host).vanish();
+        powerOff(host);
+      },
       isOff,
       loseHost: (host) => {
         const agentId = mesos.agentAt(host).agentId();

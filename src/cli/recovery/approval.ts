@@ -28,7 +28,7 @@ export function addApprovalOptions(command: Command): Command {
   command
     .option(
       '--host-off <host>',
-      'Confirm that this unreachable host is switched off; can be repeated',
+      'Confirm that this host is switched off; can be repeated',
       (host: string, others: readonly string[] = []) => [...others, parseNonEmpty(host)],
     )
     .option('--allow-no-authentication', 'Accept data in which etcd authentication is disabled')

@@ -44,6 +44,11 @@ const HELP = `
 Shows the state of each member and what each choice keeps, then asks.
 Nothing changes unless you answer yes.
 
+--host-off does not wait for Mesos if you name the host of every member that
+does not answer, and a surviving member has had no leader for ten election
+timeouts (at least 10 seconds). Otherwise, wait until status calls the members
+unreachable.
+
 Exit code: 0 if the cluster is serving again, 1 if you decline, if there is
 nothing to recover, or if the recovery fails.`;
 
@@ -68,7 +73,9 @@ export function register(command: Command): void {
 async function recover(flags: Flags): Promise<void> {
   const client = await connect(flags);
   const stream = previewStream(flags);
-  const view = await (flags.source === 'disks' ? viewWithVerdict : viewWithArchive)(client, stream);
+  await awaitWitness(client, stream, flags);
+  const seen = await (flags.source === 'disks' ? viewWithVerdict : viewWithArchive)(client, stream);
+  const view = withConfirmation(seen, flags);
   const outlook = outlookIn(view);
   stream.write(renderOutlook(view.framework.name, outlook, paintFor(stream, process.env)));
   stream.write(renderNextStep(view, outlook));
@@ -105,7 +112,7 @@ async function recover(flags: Flags): Promise<void> {
     ...(outlook.authentication && source === 'archive' ? [AUTHENTICATION] : []),
   ]);
   if (!(await confirm('Recover now?', flags))) return;
-  const later = await viewWithVerdict(client, stream);
+  const later = withConfirmation(await viewWithVerdict(client, stream), flags);
   assertUnchanged(choice, outlookIn(later), later.atMs - view.atMs);
   await approve(client, flags, { path: RECOVER_PATH, body: { outage: outlook.outage, source } });
 }
@@ -113,6 +120,7 @@ async function recover(flags: Flags): Promise<void> {
 const POLL_MS = 500;
 const VERDICT_POLLS_MAX = 60;
 const ARCHIVE_POLLS_MAX = 240;
+const WITNESS_POLLS_MAX = 120;
 
 /** A scheduler that has just started, or was held up by its host, needs a moment to look at the members again. */
 async function viewWithVerdict(client: SchedulerClient, stream: NodeJS.WriteStream): Promise<PublishedView> {
@@ -125,6 +133,50 @@ async function viewWithVerdict(client: SchedulerClient, stream: NodeJS.WriteStre
     if (polls === 0) stream.write('waiting for the scheduler to look at the members\n');
     await clock.sleep(POLL_MS);
   }
+}
+
+/** An operator can be quicker than the survivor, which must first have had the time to find a leader. */
+async function awaitWitness(
+  client: SchedulerClient,
+  stream: NodeJS.WriteStream,
+  flags: Flags,
+): Promise<void> {
+  const clock = createSystemClock();
+  for (let polls = 0; flags.hostOff !== undefined && polls < WITNESS_POLLS_MAX; polls += 1) {
+    const { outlook } = (await viewWithVerdict(client, stream)).recovery;
+    if ((confirmationIn(outlook, flags)?.leftMs ?? 0) === 0) return;
+
+    if (polls === 0) stream.write('waiting to see whether the surviving members find a leader\n');
+    await clock.sleep(POLL_MS);
+  }
+}
+
+function confirmationIn(
+  outlook: RecoveryOutlook | null,
+  { hostOff = [] }: Flags,
+): RecoveryOutlook['ifConfirmed'] {
+  return outlook?.ifConfirmed?.hosts.every((host) => hostOff.includes(host))
+    ? outlook.ifConfirmed
+    : undefined;
+}
+
+/** The preview must not count on the disks of silent members that the operator is about to confirm as off. */
+function withConfirmation(view: PublishedView, flags: Flags): PublishedView {
+  const { outlook } = view.recovery;
+  const confirmation = confirmationIn(outlook, flags);
+  if (outlook === null || confirmation?.leftMs !== 0) return view;
+
+  const { hosts, choices } = confirmation;
+  const evidence = 'neither etcd nor its supervisor responds, but the member may still be running';
+  const members = outlook.members.map((member) =>
+    (member.fate === 'silent' || member.fate === 'ended') && hosts.includes(member.hostname)
+      ? { ...member, fate: 'unreachable' as const, evidence }
+      : member,
+  );
+  return {
+    ...view,
+    recovery: { ...view.recovery, outlook: { ...outlook, mayRecover: true, members, choices } },
+  };
 }
 
 /** Waits until the scheduler has read the archive, or has failed to. Until then, the choices are incomplete. */

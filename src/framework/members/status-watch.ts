@@ -63,6 +63,8 @@ interface Watch {
   updatedAtMs: number;
   /** For how long the member has been reporting that it does not serve clients, and when it last did. */
   notServing: { readonly forMs: number; readonly atMs: number } | null;
+  /** The first and the latest of the unbroken answers in which etcd has run without a leader. */
+  leaderless: { readonly fromMs: number; readonly toMs: number } | null;
   readonly judge: ServingJudge;
 }
 
@@ -94,7 +96,10 @@ export function createStatusWatch(options: {
     watch.failingSinceMs = null;
     const [atMs, realAtMs] = [clock.monotonicMs(), realClock.monotonicMs()];
     // This answer has waited through a pause of the scheduler, and may be of any age.
-    if (realAtMs - askedAtMs > answerMs) return;
+    if (realAtMs - askedAtMs > answerMs) {
+      watch.leaderless = null;
+      return;
+    }
     noteAnswer(watch, status, atMs, realAtMs);
     watch.requestMs = realAtMs - askedAtMs;
     judgeReads(watch, status, [...watches.values()]);
@@ -116,6 +121,7 @@ export function createStatusWatch(options: {
         if (isEnded(watch)) return;
         const first = watch.failingSinceMs === null;
         watch.failingSinceMs ??= askedAtMs;
+        watch.leaderless = null;
         if (first) onChange();
         watch.retry = new AbortController();
         await clock.sleep(retryMs, AbortSignal.any([watch.ended.signal, watch.retry.signal]));
@@ -190,6 +196,7 @@ function newWatch(target: WatchTarget): Watch {
     failingSinceMs: null,
     updatedAtMs: Number.NEGATIVE_INFINITY,
     notServing: null,
+    leaderless: null,
     judge: new ServingJudge(),
   };
 }
@@ -202,6 +209,12 @@ function noteAnswer(watch: Watch, status: MemberStatus, atMs: number, realAtMs: 
   const before = watch.notServing ?? { forMs: 0, atMs };
   const forMs = before.forMs + Math.min(atMs - before.atMs, WAIT_MS + RESPONSE_MS);
   watch.notServing = servesClients(status) ? null : { forMs, atMs };
+  watch.leaderless = seeksLeader(status) ? { fromMs: watch.leaderless?.fromMs ?? atMs, toMs: atMs } : null;
+}
+
+/** Until etcd serves its peers, it cannot hear of a leader. */
+function seeksLeader({ phase, etcd, probe }: MemberStatus): boolean {
+  return phase === 'running' && etcd?.servesPeers === true && probe?.leaderId === null;
 }
 
 async function catchUp(
@@ -245,6 +258,7 @@ function viewOf(watch: Watch, nowMs: number, realNowMs: number): MemberView {
     requestMs: watch.requestMs,
     failingMs: watch.failingSinceMs === null ? 0 : Math.max(1, nowMs - watch.failingSinceMs),
     notServingMs: watch.notServing?.forMs ?? 0,
+    leaderlessMs: watch.leaderless === null ? undefined : watch.leaderless.toMs - watch.leaderless.fromMs,
     serving: watch.judge.verdict,
     passingMs: watch.judge.passingMs,
   };

@@ -19,6 +19,7 @@ export interface PlacementInput extends AllocationInput, MaintenanceInput {
   readonly masterRegion: string | null;
   readonly seenValues: SeenValues;
   readonly offers: readonly AgentOffer[];
+  readonly deadAgents?: readonly string[] | undefined;
 }
 
 export interface EvaluatedOffer {
@@ -70,6 +71,7 @@ function judgeAll(input: PlacementInput, checks: ConstraintChecks): readonly Eva
       regionAndMaintenance(offer),
       checks.direct(traitsOf(offer)),
       pauseAfterFailures(offer, input),
+      livingHost(offer, input),
     );
     return { slot, offer, requirements, fits: isMet(requirements) };
   });
@@ -92,6 +94,12 @@ function pauseAfterFailures(
   const offered = `an agent that can be retried in ${Math.ceil(pauseMs / 1000)} s`;
   const needed = 'an agent without recent launch failures';
   return [ruleRequirement(`the pause after failed launches (${reason})`, { ok: false, needed, offered })];
+}
+
+function livingHost({ agent }: AgentOffer, { deadAgents = [] }: PlacementInput): readonly OfferRequirement[] {
+  if (!deadAgents.includes(agent.id)) return [];
+  const offered = 'a host that a recovery has given up';
+  return [ruleRequirement('power', { ok: false, needed: 'a host that is on', offered })];
 }
 
 /** Collects the values of each GROUP_BY field from recent offers and from the currently suitable agents. */

@@ -140,9 +140,13 @@ function tryWant(matching: Matching, want: Want): boolean {
 function placeMember(matching: Matching, want: Want & { kind: 'seat' }): boolean {
   const { input, record } = matching;
   const { portHistory } = input;
-  const { resources = input.config.spec.resources } = want;
+  const { resources = input.config.spec.resources, deadAgents } = want;
   const need = { ...needOf(input.config), resources };
-  const { placement, judged } = choosePlacement({ ...placementInputOf(matching, want.slot), need });
+  const { placement, judged } = choosePlacement({
+    ...placementInputOf(matching, want.slot),
+    need,
+    deadAgents,
+  });
   matching.judged.push(...judged);
   matching.lacksRoom ||= placement === null;
   if (placement === null) return false;

@@ -25,13 +25,13 @@ export async function probeAddresses(
   const peer = await probePeerPort(ports, seat, signal);
   if (peer.kind === 'responds' && peer.publicKey !== undefined) {
     const granted = seat.tls?.grant?.publicKey;
-    if (granted === undefined) return 'unknown';
+    if (granted === undefined) return 'listens';
     if (granted === peer.publicKey) return 'answers';
   }
   if (peer.kind === 'responds' && clusterId !== null && peer.clusterId === clusterId) return 'answers';
   if (peer.kind === 'silent') return 'frozen';
   // Report `closed` only if the supervisor is gone too, because a running supervisor could start etcd again.
-  return peer.kind !== 'unknown' && (await isSupervisorGone(ports, seat, signal)) ? 'closed' : 'unknown';
+  return peer.kind === 'unknown' ? 'unknown' : await probeSupervisorPort(ports, seat, signal);
 }
 
 /** The peer port reports the cluster ID even if etcd has no quorum or requires authentication. */
@@ -43,20 +43,21 @@ async function probePeerPort({ recovery }: ProbePorts, seat: Seat, signal: Abort
   return await recovery.probe(`${peerUrlOf({ ...seat, tls: { stage } })}/members`, signal);
 }
 
-async function isSupervisorGone(
+async function probeSupervisorPort(
   { clock, members, recovery }: ProbePorts,
   seat: Seat,
   signal: AbortSignal,
-): Promise<boolean> {
+): Promise<AddressState> {
   const url = supervisorUrlOf(seat);
   const { kind } = await recovery.probe(`${url}/v1/status`, signal);
-  if (kind !== 'responds') return kind === 'refused' || kind === 'foreign';
+  if (kind === 'unknown') return 'unknown';
+  if (kind !== 'responds') return kind === 'silent' ? 'listens' : 'closed';
   try {
     const status = await withDeadline(clock, STATUS_MS, signal, (within) =>
       members.status(url, null, within),
     );
-    return status.seat !== seat.id;
+    return status.seat === seat.id ? 'listens' : 'closed';
   } catch {
-    return false;
+    return 'listens';
   }
 }

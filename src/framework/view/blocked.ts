@@ -7,6 +7,7 @@ import { withoutCredentials } from '../../protocol/uri-credentials.ts';
 import type { Blocked, Decision } from '../../reconcile/decision.ts';
 import { lacksArtifact } from '../../reconcile/members/failing-launches.ts';
 import type { Observation } from '../../reconcile/observation.ts';
+import { deadAgentsOf } from '../../reconcile/recovery/dead-agents.ts';
 import type { SchedulerConfig } from '../config.ts';
 import type { OrderProblemView } from '../members/order-sender.ts';
 import type { Ownership } from '../mesos/labels.ts';
@@ -70,9 +71,10 @@ export function explainBlocked(
   return [...byCore, ...byOffers, ...failedOrders(decision, problems), ...foreignReservations(foreign)];
 }
 
-function findAgentsDown(record: ClusterRecord, { mesos }: Observation): ReadonlySet<string> {
+function findAgentsDown(record: ClusterRecord, seen: Observation): ReadonlySet<string> {
   const { outage } = record;
-  const down = new Set(mesos.agentsGone);
+  const { mesos } = seen;
+  const down = new Set([...mesos.agentsGone, ...deadAgentsOf({ record, seen })]);
   for (const { id, task, agentId } of seatsOf(record)) {
     const isOff = outage?.vouched.some((one) => one.task === task) || outage?.stopped?.[id]?.kind === 'off';
     if (isOff || mesos.tasks.get(task)?.kind === 'unreachable') down.add(agentId);

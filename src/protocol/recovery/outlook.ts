@@ -16,6 +16,16 @@ import { estimateSchema, lossSchema, SOURCE_CHOICES, seatlessVoterSchema } from 
 const FATES = ['present', 'broken', 'silent', 'unreachable', 'ended', 'gone'] as const;
 export type Fate = (typeof FATES)[number];
 
+const choiceSchema = z.object({
+  source: z.enum(SOURCE_CHOICES),
+  /** A human-readable description of the data that this choice keeps. */
+  keeps: z.string(),
+  loss: lossSchema,
+  estimateMs: estimateSchema,
+  /** Set if the source has already failed in this recovery. The choice is useful after a repair. */
+  retry: z.literal(true).optional(),
+});
+
 /** Describes an outage for operators: the state of the cluster, and which recoveries are possible. */
 export const outlookSchema = z.object({
   /** Identifies the outage, so that an operator's approval cannot apply to a later one. */
@@ -66,17 +76,14 @@ export const outlookSchema = z.object({
   /** The members that the scheduler did not find when it adopted the cluster. Their hosts are unknown. */
   notFound: z.array(slotName).optional(),
   /** The possible sources, best first. */
-  choices: z.array(
-    z.object({
-      source: z.enum(SOURCE_CHOICES),
-      /** A human-readable description of the data that this choice keeps. */
-      keeps: z.string(),
-      loss: lossSchema,
-      estimateMs: estimateSchema,
-      /** Set if the source has already failed in this recovery. The choice is useful after a repair. */
-      retry: z.literal(true).optional(),
-    }),
-  ),
+  choices: z.array(choiceSchema),
+  /**
+   * Present if a survivor has no leader, and the scheduler would accept an approval that confirms all these hosts of
+   * silent members as off, once `leftMs` is 0. `choices` are those without their disks. Absent up to release 0.10.
+   */
+  ifConfirmed: z
+    .object({ hosts: z.array(z.string()), leftMs: z.number().min(0), choices: z.array(choiceSchema) })
+    .optional(),
 });
 export type RecoveryOutlook = z.infer<typeof outlookSchema>;
 export type RecoveryChoice = RecoveryOutlook['choices'][number];

@@ -27,6 +27,7 @@ import { PAUSED } from '../recovery/policy.ts';
 import { placeToRead } from '../recovery/read-place.ts';
 import { describePoint } from '../recovery/report-text.ts';
 import { noteApproval } from '../recovery/stops.ts';
+import { fatesForConfirmation } from '../recovery/witness.ts';
 import { choicesOf } from '../recovery/write-loss.ts';
 import { tlsObstacle } from '../tls/archived-state.ts';
 
@@ -183,7 +184,7 @@ function restore(pass: Pass, command: RestoreCommand): CommandAnswer {
  * Records the hosts that the operator declares to be off. Refuses unless they include every unreachable member's host.
  */
 function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): CommandAnswer | null {
-  const fates = fatesOf(pass);
+  const fates = fatesForConfirmation(pass, fatesOf(pass), hostsOff);
   const seatless = seatlessVotersOf(pass);
   for (const { id } of seatless.filter(({ address }) => hostsOff.includes(address)))
     outage.stopped = { [id]: { kind: 'ended', atMs: pass.seen.wallMs }, ...outage.stopped };
@@ -201,7 +202,7 @@ function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): 
     if (off.length === 0) {
       return refused(
         `the member on ${host} is still reported as running`,
-        sentences`If the host has just failed, wait until ${cliCommand('status')} shows it as unreachable.`,
+        sentences`If the host has just failed, run ${cliCommand('status')} to see when it can be confirmed.`,
       );
     }
     for (const { seat } of off) vouchFor(pass, outage, seat, by);

@@ -117,7 +117,7 @@ function fateWithoutStatus(pass: Pass, seat: DraftSeat): Verdict {
     const report = absenceReportOf(pass, seat);
     const power = describePower(pass, seat);
     return report === null
-      ? { fate: 'silent', evidence: `the supervisor is not responding${power}` }
+      ? { fate: 'silent', evidence: `the supervisor is not responding${describeWait(pass, seat)}${power}` }
       : { fate: 'unreachable', evidence: `${report}, but the member may still be running${power}` };
   }
   // The host may only be rebooting.
@@ -133,17 +133,33 @@ function fateWithoutStatus(pass: Pass, seat: DraftSeat): Verdict {
  * about a missing agent for ten minutes, and a master may limit how many agents it gives up per hour.
  */
 function absenceReportOf(pass: Pass, seat: DraftSeat): string | null {
-  const { seen, spec, record } = pass;
+  const { seen } = pass;
   const reported = evidenceOf(pass, seat.task);
   const state = reported?.kind === 'unreachable' ? reported.state : seat.taskEnd?.state;
   if (state !== undefined) return `Mesos reports ${state}`;
-  const view = viewOf(pass, seat);
-  if (seen.mesos.unanswered.has(seat.task) && wasAsked(view)) return 'Mesos has no news of the task';
-  const silentMs = Math.min(view?.failingMs ?? 0, record.outage?.waitedMs ?? 0);
-  const isCutOff = seen.recovery.addresses.get(seat.id) === 'unknown' && !isLaunching(pass, seat);
-  return isCutOff && silentMs >= spec.recovery.reseedTimeoutMs
-    ? 'Mesos has not lost the task yet, and the host accepts no connection'
+  if (seen.mesos.unanswered.has(seat.task) && wasAsked(viewOf(pass, seat)))
+    return 'Mesos has no news of the task';
+  return waitLeftMsOf(pass, seat) === 0
+    ? 'Mesos has not lost the task yet, and the member is out of reach'
     : null;
+}
+
+/**
+ * Returns what is left of `--reseed-timeout` for a member that is out of reach, or `null` if that wait does not apply. Only
+ * the time counts in which this scheduler ran and asked (rule E8), so no clock on the wall tells when it ends.
+ */
+function waitLeftMsOf(pass: Pass, seat: DraftSeat): number | null {
+  const address = pass.seen.recovery.addresses.get(seat.id);
+  if ((address !== 'unknown' && address !== 'listens') || isLaunching(pass, seat)) return null;
+
+  const silentMs = Math.min(viewOf(pass, seat)?.failingMs ?? 0, pass.record.outage?.waitedMs ?? 0);
+  return Math.max(0, pass.spec.recovery.reseedTimeoutMs - silentMs);
+}
+
+function describeWait(pass: Pass, seat: DraftSeat): string {
+  const leftMs = waitLeftMsOf(pass, seat);
+  if (leftMs === null) return '';
+  return `, and counts as unreachable once this scheduler has watched that for ${formatAge(Math.ceil(leftMs / 1000) * 1000)} more`;
 }
 
 function describePower({ seen }: Pass, { id }: DraftSeat): string {

@@ -85,10 +85,11 @@ export const NO_REQUESTS: RecoveryRequests = {
  * The result of probing a member's addresses.
  * - `answers`: the peer port responds with the current epoch's cluster ID.
  * - `frozen`: the peer port accepts connections but does not respond.
+ * - `listens`: the supervisor's port accepts connections, or the peer port has a server that cannot be identified.
  * - `closed`: both the peer port and the supervisor's port refuse connections or belong to another process.
  * - `unknown`: anything else, such as a host that cannot be reached.
  */
-export type AddressState = 'answers' | 'frozen' | 'closed' | 'unknown';
+export type AddressState = 'answers' | 'frozen' | 'listens' | 'closed' | 'unknown';
 
 export interface PowerState {
   readonly answer: 'on' | 'off' | 'unknown';

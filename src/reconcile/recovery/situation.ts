@@ -1,5 +1,5 @@
 import { command, type Message, messageFields, sentences } from '../../base/message.ts';
-import type { Situation } from '../../protocol/recovery/outlook.ts';
+import type { RecoveryOutlook, Situation } from '../../protocol/recovery/outlook.ts';
 import { seatlessAtLarge } from '../cluster/voters.ts';
 import { contradictionOf } from '../members/staleness.ts';
 import { isLaunching } from '../members/timeouts.ts';
@@ -10,6 +10,7 @@ import { lacksAuthority, needsNewAuthority } from '../tls/archived-state.ts';
 import { listSlotsNotFound, type MemberFate } from './fates.ts';
 import { mayBeApproved } from './lost-quorum.ts';
 import { candidatesOf } from './new-seats.ts';
+import { testimonyOf } from './witness.ts';
 import { choicesOf, knownRevisionOf } from './write-loss.ts';
 
 /** `next` means that the recovery has moved to another step or attempt. */
@@ -39,6 +40,21 @@ function needsAgent(pass: Pass): boolean {
   const { recovery, seats } = pass.record;
   const hasTask = seats.some(({ lost, taskEnd }) => lost === null && taskEnd === null);
   return recovery !== null && !hasTask && candidatesOf(pass).length === 0;
+}
+
+function mayRecover(pass: Pass, fates: readonly MemberFate[]): boolean {
+  return contradictionOf(pass) === null && !lacksAuthority(pass) && mayBeApproved(pass, fates);
+}
+
+function describeConfirmation(
+  pass: Pass,
+  fates: readonly MemberFate[],
+): Pick<RecoveryOutlook, 'ifConfirmed'> {
+  const testimony = testimonyOf(pass, fates);
+  if (testimony === null || !mayRecover(pass, testimony.fates)) return {};
+
+  const { hosts, leftMs } = testimony;
+  return { ifConfirmed: { hosts: [...hosts], leftMs, choices: choicesOf(pass, testimony.fates) } };
 }
 
 /** Shows the situation to operators. */
@@ -76,7 +92,7 @@ export function publishSituation(
     archiveRead: archiveEndOf(pass) !== null,
     isReadingArchive: isArchiveUnread(pass) && archiveProblemOf(pass) === null,
     ...(unread === null ? {} : { unread }),
-    mayRecover: contradictionOf(pass) === null && !lacksAuthority(pass) && mayBeApproved(pass, fates),
+    mayRecover: mayRecover(pass, fates),
     pingTimeoutMs: pass.seen.mesos.pingTimeoutMs,
     members: fates.map(({ seat, status, fate, evidence, isElsewhere }) => ({
       slot: seat.slot,
@@ -91,5 +107,6 @@ export function publishSituation(
     ...(seatless.length > 0 ? { seatless } : {}),
     ...(notFound.length > 0 ? { notFound } : {}),
     choices: choicesOf(pass, fates),
+    ...describeConfirmation(pass, fates),
   };
 }

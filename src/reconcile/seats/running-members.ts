@@ -25,6 +25,7 @@ import {
   wakeWithin,
 } from '../pass.ts';
 import { isPaused, isReplacementPaused } from '../paused-plans.ts';
+import { deadAgentsOf } from '../recovery/dead-agents.ts';
 import { followDisk } from '../recovery/new-addresses.ts';
 import { curedRunOf } from '../updates/cures.ts';
 import { resourcesForSlot } from '../updates/seat-resources.ts';
@@ -113,7 +114,15 @@ function requestSeat(pass: Pass, slot: string): void {
     return;
   }
   const resources = resourcesForSlot(pass, slot);
-  pass.wants.push({ kind: 'seat', slot, run: next.run, resources, reason: withSubstitute(reason, next) });
+  const deadAgents = deadAgentsOf(pass);
+  pass.wants.push({
+    kind: 'seat',
+    slot,
+    run: next.run,
+    resources,
+    deadAgents,
+    reason: withSubstitute(reason, next),
+  });
   block(pass, 'waits-for-offers', slot, `waiting for a suitable offer: ${reason}`);
 }
 

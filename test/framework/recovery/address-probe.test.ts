@@ -12,7 +12,7 @@ const holding = (publicKey: string) => ({ kind: 'responds', clusterId: null, pub
 test.for([
   ['has the member’s key', 'peers', 'own', FOREIGN, holding('own'), 'answers'],
   ['has another key', 'peers', 'own', FOREIGN, holding('other'), 'closed'],
-  ['has a key, but the member’s is not known', 'peers', null, FOREIGN, holding('own'), 'unknown'],
+  ['has a key, but the member’s is not known', 'peers', null, FOREIGN, holding('own'), 'listens'],
   ['is still plain', 'peers', 'own', PLAIN_ETCD, FOREIGN, 'answers'],
   ['still has TLS', 'clients', 'own', FOREIGN, holding('own'), 'answers'],
   ['speaks neither protocol', 'peers', 'own', FOREIGN, FOREIGN, 'closed'],

@@ -47,7 +47,7 @@ export function worldFor(name: DisasterName, random: RandomStream): Omit<WorldOp
 /** Runs a disaster without complications. It must end in the expected way. */
 export async function runPlainDisaster(run: DisasterRun, name: DisasterName): Promise<void> {
   await formCluster(run.world, run.random.between(3_000, 8_000));
-  const ending = await strike(run, name);
+  const ending = await strike({ ...run, isPlain: true }, name);
   const expected = [DISASTERS[name].ends].flat();
   if (!expected.includes(ending))
     throw new Error(`${name} ended as "${ending}" instead of "${expected.join('" or "')}"`);

@@ -29,6 +29,8 @@ export type Ending = 'resumed' | 'automatic' | 'approved' | 'stuck';
 export interface Stage {
   readonly world: World;
   readonly random: RandomStream;
+  /** Set if nothing goes wrong but the disaster, which may then check how long things take. */
+  readonly isPlain?: true;
   say(text: string): void;
 }
 

@@ -12,6 +12,7 @@ import {
   switchOn,
   waitFor,
 } from './disaster.ts';
+import { EARLY_CONFIRMATION_DISASTERS } from './early-confirmations.ts';
 import { FOREIGN_VOTER_DISASTERS } from './foreign-voters.ts';
 import { OLD_DATA_DISASTERS } from './old-data-disasters.ts';
 import { PATIENCE_MS } from './operator.ts';
@@ -29,6 +30,7 @@ const SNAPSHOT_KEY = 'from the snapshot';
 
 export const DISASTERS: Readonly<Record<DisasterName, Disaster>> = {
   ...SILENT_HOST_DISASTERS,
+  ...EARLY_CONFIRMATION_DISASTERS,
   ...OLD_DATA_DISASTERS,
   ...PLACE_DISASTERS,
   ...FOREIGN_VOTER_DISASTERS,

@@ -96,6 +96,31 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     replace: { 'src/reconcile/recovery/late-disks.ts': { lastQuorumAtMs: () => () => null } },
   },
   {
+    name: 'confirmed-without-witness',
+    about: 'a confirmation counts at once although the scheduler may merely be blind (H15)',
+    scenario: 'blind-scheduler',
+    replace: {
+      'src/reconcile/recovery/witness.ts': { leaderlessMsOf: () => () => Number.POSITIVE_INFINITY },
+    },
+  },
+  {
+    name: 'election-is-witness',
+    about: 'a survivor is a witness from the moment in which it loses its leader (H15)',
+    scenario: 'confirmed-at-once',
+    replace: {
+      'src/reconcile/recovery/witness.ts': {
+        leaderlessMsOf: (original) => (pass, fates) =>
+          original(pass, fates) === null ? null : Number.POSITIVE_INFINITY,
+      },
+    },
+  },
+  {
+    name: 'dead-host-gets-seat',
+    about: 'a member is placed on a host that was confirmed as off, because Mesos still offers it (H15)',
+    scenario: 'confirmed-at-once',
+    replace: { 'src/reconcile/recovery/dead-agents.ts': { deadAgentsOf: () => () => [] } },
+  },
+  {
     name: 'fenced-beyond-limit',
     about: 'the fence command runs however much the recovery would lose afterwards (E2)',
     scenario: 'partition-not-fenced',

@@ -1,0 +1,105 @@
+import { expect, test } from 'vitest';
+import { nextStepOf } from '../../../src/assessment/outage-status.ts';
+import { viewWith } from '../../framework/sample-recovery.ts';
+import { RecoveryWorld } from './recovery-world.ts';
+
+const HOSTS = ['host-2', 'host-3'];
+
+/** The members fall silent, and Mesos goes on calling their tasks running. */
+function worldWithout(slots: readonly string[], size = 3): RecoveryWorld {
+  const world = new RecoveryWorld({ size, hasArchive: true });
+  for (const slot of slots) world.member(slot).up = false;
+  world.leaderlessMs = 10_000;
+  world.run(3_000);
+  return world;
+}
+
+const deadAgentsIn = (world: RecoveryWorld) =>
+  world.last?.wants.flatMap((want) => (want.kind === 'seat' ? [want.deadAgents?.toSorted()] : []));
+
+test('a confirmation counts once a survivor has had no leader for ten election timeouts', () => {
+  const world = worldWithout(['etcd-1', 'etcd-2']);
+  world.leaderlessMs = 9_000;
+  world.step();
+  expect(world.last?.outlook?.ifConfirmed).toMatchObject({ hosts: HOSTS, leftMs: 1_000 });
+  expect(world.approve({ hostsOff: HOSTS }).outcome).toBe('refused');
+
+  world.leaderlessMs = 10_000;
+  expect(world.approve({ hostsOff: HOSTS }).outcome).toBe('done');
+  world.untilEpoch(2);
+  expect(world.report?.result?.loss.kind).toBe('possible');
+});
+
+test('a witness starts no recovery and changes no advice, and the preview counts on no confirmed disk', () => {
+  const world = worldWithout(['etcd-1', 'etcd-2']);
+  world.run(120_000);
+  const outlook = world.last?.outlook ?? expect.unreachable();
+  expect([world.record.recovery, outlook.mayRecover]).toEqual([null, false]);
+  expect(nextStepOf(viewWith({ outlook }), outlook).command).not.toContain('--host-off');
+  expect(outlook.ifConfirmed?.choices[0]).toMatchObject({
+    keeps: expect.stringContaining('the disk of etcd-0'),
+    loss: { kind: 'possible' },
+  });
+});
+
+test.for(['answers', 'frozen', 'listens'] as const)(
+  'a confirmation is refused while the address of a confirmed member %s',
+  (state) => {
+    const world = worldWithout(['etcd-1', 'etcd-2']);
+    world.addresses.set('host-3', state);
+    world.step();
+    expect(world.approve({ hostsOff: HOSTS }).outcome).toBe('refused');
+    expect(world.last?.outlook?.ifConfirmed).toBeUndefined();
+  },
+);
+
+test('a confirmation is refused while a confirmed supervisor responds', () => {
+  const world = worldWithout(['etcd-1', 'etcd-2']);
+  expect(world.approve({ hostsOff: ['host-1', ...HOSTS] }).message).toMatch(/host-1 is still reported/);
+});
+
+test('without a survivor, a confirmation waits as before', () => {
+  const world = worldWithout(['etcd-0', 'etcd-1', 'etcd-2']);
+  world.run(120_000);
+  expect(world.approve({ hostsOff: ['host-1', ...HOSTS] }).outcome).toBe('refused');
+});
+
+test('a confirmation must name every host that is out of reach', () => {
+  const world = worldWithout(['etcd-1', 'etcd-2', 'etcd-3', 'etcd-4'], 5);
+  expect(world.approve({ hostsOff: [...HOSTS, 'host-4'] }).outcome).toBe('refused');
+  expect(world.approve({ hostsOff: [...HOSTS, 'host-4', 'host-5'] }).outcome).toBe('done');
+});
+
+test('a confirmed host gets no seat until Mesos has news of its task', () => {
+  const world = worldWithout(['etcd-1', 'etcd-2']);
+  const [one, other] = [world.seat('etcd-1'), world.seat('etcd-2')];
+  world.offersFit = false;
+  world.approve({ hostsOff: HOSTS });
+  world.step();
+  expect(deadAgentsIn(world)).toEqual(Array(2).fill([one.agentId, other.agentId]));
+
+  world.untilEpoch(2);
+  world.restartScheduler(1_000);
+  world.step();
+  expect(deadAgentsIn(world)).toEqual(Array(2).fill([one.agentId, other.agentId]));
+
+  world.tasks.set(one.task, { kind: 'unreachable', state: 'TASK_UNREACHABLE', agentId: one.agentId });
+  world.step();
+  expect(deadAgentsIn(world)).toEqual(Array(2).fill([other.agentId]));
+});
+
+test('the wait that is shown for a silent member is the one that this scheduler still has to watch', () => {
+  const world = worldWithout(['etcd-0', 'etcd-1', 'etcd-2']);
+  world.run(300_000);
+  // A standby has taken over, or the scheduler has had the processor for only a part of the time.
+  world.silentMs = 200_000;
+  world.step();
+  expect(world.last?.outlook?.members[0]).toMatchObject({
+    fate: 'silent',
+    evidence: expect.stringContaining('for 40s more'),
+  });
+
+  world.silentMs += 40_000;
+  world.step();
+  expect(world.last?.outlook).toMatchObject({ mayRecover: true });
+});
