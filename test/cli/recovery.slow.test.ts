@@ -190,6 +190,32 @@ describe('recover', () => {
     expect(result).toMatchObject({ code: 1, commands: [], stderr: expect.stringContaining('75 seconds') });
   });
 
+  describe('with a member that Mesos still reports as running', () => {
+    const members = OUTLOOK.members.map((member) =>
+      member.fate === 'unreachable' ? { ...member, fate: 'silent' as const } : member,
+    );
+    const choices = [
+      { source: 'all', keeps: 'the survivor’s disk', loss: { kind: 'possible', boundMs: 9_000 } },
+    ] as const;
+    const witnessedIn = (leftMs: number): PublishedView => {
+      const ifConfirmed = { hosts: ['agent-1'], leftMs, choices: [...choices] };
+      return viewWith({ outlook: { ...OUTLOOK, members, mayRecover: false, ifConfirmed } });
+    };
+
+    test('waits for the survivor, and shows what is left without the confirmed host', async () => {
+      const views = [witnessedIn(500), witnessedIn(1_000)];
+      const result = await run('recover --host-off agent-1 --yes', '', () => views.pop() ?? witnessedIn(0));
+      expect(result).toMatchObject({ code: 0, commands: [{ hostsOff: ['agent-1'] }] });
+      expect(result.stdout).toMatch(/^waiting to see whether.*keeps the survivor’s disk/s);
+    });
+
+    test('fills in no host', async () => {
+      const { code, stdout, stderr, commands } = await run('recover --yes', '', witnessedIn(0));
+      expect([code, commands]).toEqual([1, []]);
+      expect(stdout + stderr).not.toContain('--host-off');
+    });
+  });
+
   test('advises all hosts, also those that were named', async () => {
     const members = OUTLOOK.members.map((member) => ({ ...member, fate: 'unreachable' as const }));
     const { stderr } = await run(

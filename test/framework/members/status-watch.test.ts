@@ -12,7 +12,8 @@ async function watching() {
   const ask: Members['status'] = async (_url, wait, signal) => {
     await host.sleep(member.isSilent ? 3_600_000 : (wait?.waitMs ?? 1), signal);
     signal.throwIfAborted();
-    return status({ task: 'task', phase: 'running', probe: probe({ leaderId: member.leaderId }) });
+    const etcd = { version: '3.6.0', pid: 1, restarts: 0, lastExit: null, servesPeers: true };
+    return status({ task: 'task', phase: 'running', etcd, probe: probe({ leaderId: member.leaderId }) });
   };
   const members = scheduler.port({ status: ask }) as Members;
   const watch = createStatusWatch({ clock: scheduler.clock, members, onChange: () => undefined });
@@ -51,6 +52,8 @@ test.for(['scheduler', 'supervisor'])('a pause of the %s does not lengthen an el
   member.isSilent = false;
   await host.runUntil(() => view().ageMs === 0, 20_000);
   expect(view().notServingMs).toBeLessThan(5_000);
+  expect(view().leaderlessMs).toBe(0);
   await host.advance(20_000);
   expect(view().notServingMs).toBeGreaterThan(19_000);
+  expect(view().leaderlessMs).toBeGreaterThanOrEqual(19_000);
 });

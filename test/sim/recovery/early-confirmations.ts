@@ -29,7 +29,6 @@ async function confirmDeadHosts(scene: Scene): Promise<void> {
 
   const isAccepted = await keepConfirming(scene, majority, 30_000);
   const tookMs = clock.monotonicMs() - cutAtMs;
-  if (random.chance(0.3)) world.killScheduler('by the scenario', 1_000);
   if (scene.isPlain !== true) return;
 
   assert(isAccepted, 'H15 violated: the confirmation waits for Mesos, although a survivor has no leader');
@@ -39,8 +38,9 @@ async function confirmDeadHosts(scene: Scene): Promise<void> {
   const hasServed = await waitFor(world, isServing, cutAtMs + MESOS_NOTICES_MS - clock.monotonicMs());
   assert(hasServed, 'H15 violated: the recovery waits for Mesos');
 
-  // The members that did not become founders are placed after the new epoch has begun.
-  await world.run(10_000);
+  // The members that did not become founders are placed after the new epoch has begun, maybe by another scheduler.
+  if (random.chance(0.3)) world.killScheduler('by the scenario', 1_000);
+  await world.run(15_000);
   const misplaced = world.record()?.seats.find(({ id, host }) => !seats.has(id) && majority.includes(host));
   assert(misplaced === undefined, `H15 violated: ${misplaced?.host} gets a seat although it is off`);
 }
