@@ -98,12 +98,12 @@ export async function startCluster(options: {
   execFileSync('ip', ['link', 'set', 'lo', 'up']);
   start('master', '', ['local', 'master', `--port=${MASTER_PORT}`, ...options.masterFlags]);
   const agents = [1, 2, 3].map(startAgent);
+  process.env['ETCD_MESOS_API_TOKEN'] = TOKEN;
   start('scheduler', inGroup(SCHEDULER_GROUP), [
     ...`scheduler --master 127.0.0.1:${MASTER_PORT} --listen 127.0.0.1 --port 25400 --artifact checkout`.split(
       ' ',
     ),
     `--state-dir=${join(directory, 'state')}`,
-    `--api-token=${TOKEN}`,
     ...withOpenChoices([`--archive=${join(directory, 'archive')}`]),
     ...options.schedulerFlags,
   ]);

@@ -34,15 +34,3 @@ test.for([
     ).toBe(state);
   },
 );
-
-test.for([
-  ['silent', 'listens'],
-  ['unknown', 'unknown'],
-  ['refused', 'closed'],
-] as const)('etcd is gone, and the supervisor’s port is %s', async ([kind, state]) => {
-  const probe = async (url: string): Promise<PortAnswer> => ({
-    kind: url.endsWith('/members') ? 'refused' : kind,
-  });
-  const ports = { clock, members: { status: () => expect.unreachable() }, recovery: { probe } };
-  expect(await probeAddresses(ports, seat(), 'c1', never)).toBe(state);
-});

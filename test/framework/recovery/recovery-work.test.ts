@@ -52,9 +52,10 @@ test.each([
   ['silent', null, 'refused', '', 'frozen'],
   ['refused', null, 'refused', '', 'closed'],
   ['refused', null, 'responds', 'other-seat', 'closed'],
-  ['refused', null, 'responds', SEAT.id, 'unknown'],
-  ['refused', null, 'silent', '', 'unknown'],
+  ['refused', null, 'responds', SEAT.id, 'listens'],
+  ['refused', null, 'silent', '', 'listens'],
   ['unknown', null, 'refused', '', 'unknown'],
+  ['refused', null, 'unknown', '', 'unknown'],
 ] as const)(
   'peer port %s %s and supervisor port %s %s mean %s',
   async (peer, clusterId, supervisor, owner, state) => {

@@ -78,6 +78,7 @@ test('a confirmed host gets no seat until Mesos has news of its task', () => {
   world.step();
   expect(deadAgentsIn(world)).toEqual(Array(2).fill([one.agentId, other.agentId]));
 
+  world.run(world.spec.recovery.prepareTimeoutMs);
   world.untilEpoch(2);
   world.restartScheduler(1_000);
   world.step();
