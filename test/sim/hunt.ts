@@ -51,7 +51,7 @@ export function createHunter(): Hunter {
       if (report.failure === null) continue;
       if (report.failure.includes(HANGS) || IS_BROKEN.test(report.failure))
         return missed(mutant, tried, `seed ${seed}: ${report.failure}`);
-      const key = `${spec.scenario} ${spec.fault} ${seed}`;
+      const key = `${spec.scenario} ${spec.fault} ${spec.disaster} ${seed}`;
       const control = controls.get(key) ?? runner.run({ ...spec, mutant: null });
       controls.set(key, control);
       const { failure } = await control;
@@ -75,8 +75,8 @@ async function reportOrProblem(runner: SeedRunner, spec: RunSpec): Promise<SeedR
 }
 
 /** The run that detects this bug, without the bug. */
-export function chosenRunOf({ name, scenario = 'faults', fault }: Mutant): RunSpec {
-  return { seed: savedSeeds()[name] ?? 1, scenario, fault, storage: 'persistent', mutant: null };
+export function chosenRunOf({ name, scenario = 'faults', fault, disaster }: Mutant): RunSpec {
+  return { seed: savedSeeds()[name] ?? 1, scenario, fault, disaster, storage: 'persistent', mutant: null };
 }
 
 /** A seed that another bug has chosen adds no run to the first tier, so those come right after the bug's own. */

@@ -7,7 +7,7 @@ import type { Verdict } from '../../src/reconcile/members/comparison.ts';
 import type { Membership } from '../../src/reconcile/members/membership.ts';
 import type { Draft, DraftSeat, Pass } from '../../src/reconcile/pass.ts';
 import type { MemberFate } from '../../src/reconcile/recovery/fates.ts';
-import type { ScenarioName } from './scenario-names.ts';
+import type { DisasterName, ScenarioName } from './scenario-names.ts';
 
 /** A bug that can be planted in src. */
 export interface Mutant {
@@ -18,6 +18,8 @@ export interface Mutant {
   readonly replace: { readonly [Path in keyof Modules]?: Replacements<Modules[Path]> };
   /** The scenario that exposes the bug. Default: `faults`. */
   readonly scenario?: ScenarioName;
+  /** For `disasters`. Which one a seed picks changes whenever a disaster is added. */
+  readonly disaster?: DisasterName;
   /** The fault that exposes the bug. Without it, finding a new seed for a rare bug takes hundreds of runs. */
   readonly fault?: string;
 }

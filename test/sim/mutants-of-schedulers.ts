@@ -36,6 +36,7 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
     name: 'slow-launch-killed',
     about: 'during an outage, a task is killed for its silence although it is within --launch-timeout',
     scenario: 'disasters',
+    disaster: 'false-vouching',
     replace: {
       'src/reconcile/recovery/recover.ts': {
         recover: (original) => (pass, membership) => {

@@ -96,10 +96,7 @@ export function createStatusWatch(options: {
     watch.failingSinceMs = null;
     const [atMs, realAtMs] = [clock.monotonicMs(), realClock.monotonicMs()];
     // This answer has waited through a pause of the scheduler, and may be of any age.
-    if (realAtMs - askedAtMs > answerMs) {
-      watch.leaderless = null;
-      return;
-    }
+    if (realAtMs - askedAtMs > answerMs) return;
     noteAnswer(watch, status, atMs, realAtMs);
     watch.requestMs = realAtMs - askedAtMs;
     judgeReads(watch, status, [...watches.values()]);
@@ -121,7 +118,6 @@ export function createStatusWatch(options: {
         if (isEnded(watch)) return;
         const first = watch.failingSinceMs === null;
         watch.failingSinceMs ??= askedAtMs;
-        watch.leaderless = null;
         if (first) onChange();
         watch.retry = new AbortController();
         await clock.sleep(retryMs, AbortSignal.any([watch.ended.signal, watch.retry.signal]));
@@ -202,6 +198,9 @@ function newWatch(target: WatchTarget): Watch {
 }
 
 function noteAnswer(watch: Watch, status: MemberStatus, atMs: number, realAtMs: number): void {
+  // Between two answers that are further apart than a poll lasts, the member may have had a leader.
+  const unbroken = realAtMs - watch.answeredAtMs <= WAIT_MS + RESPONSE_MS ? watch.leaderless : null;
+  watch.leaderless = seeksLeader(status) ? { fromMs: unbroken?.fromMs ?? atMs, toMs: atMs } : null;
   watch.status = status;
   watch.answeredAtMs = realAtMs;
   watch.pausedMs = realAtMs - atMs;
@@ -209,7 +208,6 @@ function noteAnswer(watch: Watch, status: MemberStatus, atMs: number, realAtMs: 
   const before = watch.notServing ?? { forMs: 0, atMs };
   const forMs = before.forMs + Math.min(atMs - before.atMs, WAIT_MS + RESPONSE_MS);
   watch.notServing = servesClients(status) ? null : { forMs, atMs };
-  watch.leaderless = seeksLeader(status) ? { fromMs: watch.leaderless?.fromMs ?? atMs, toMs: atMs } : null;
 }
 
 /** Until etcd serves its peers, it cannot hear of a leader. */

@@ -140,13 +140,9 @@ function tryWant(matching: Matching, want: Want): boolean {
 function placeMember(matching: Matching, want: Want & { kind: 'seat' }): boolean {
   const { input, record } = matching;
   const { portHistory } = input;
-  const { resources = input.config.spec.resources, deadAgents } = want;
+  const { slot, resources = input.config.spec.resources, deadAgents } = want;
   const need = { ...needOf(input.config), resources };
-  const { placement, judged } = choosePlacement({
-    ...placementInputOf(matching, want.slot),
-    need,
-    deadAgents,
-  });
+  const { placement, judged } = choosePlacement({ ...placementInputOf(matching, slot), need, deadAgents });
   matching.judged.push(...judged);
   matching.lacksRoom ||= placement === null;
   if (placement === null) return false;
@@ -164,7 +160,7 @@ function placeMember(matching: Matching, want: Want & { kind: 'seat' }): boolean
   const seat = matching.record.seats.at(-1) as Seat;
   const agent = operationsOn(matching, placement.rest);
   agent.operations.push(...firstOperations(matching, seat, placement));
-  const { task, slot } = seat;
+  const { task } = seat;
   agent.launched.push({ task, slot, text: `placed on ${seat.hostname}`, reason: want.reason });
   return true;
 }
