@@ -75,9 +75,12 @@ async function confirmInVain(hostsOff: readonly string[], cuts: readonly string[
   return refusal;
 }
 
-/** The processes are stopped, because the kernel would close the connections of those that are killed. */
+/**
+ * The processes are stopped, because the kernel would close the connections of those that are killed. It would also
+ * reset an agent's connection to the master after a few packets that it cannot send, so those pass.
+ */
 function cutPower(): void {
-  drop([`meta skgid { ${GROUPS} }`, `tcp dport { ${PORTS} }`]);
+  drop([`meta skgid { ${GROUPS} } tcp dport != ${MASTER_PORT}`, `tcp dport { ${PORTS} }`]);
   for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
     const group = statSync(`/proc/${pid}`, { throwIfNoEntry: false })?.gid;
     if (MAJORITY.some((agent) => groupOf(agent) === group)) process.kill(Number(pid), 'SIGSTOP');

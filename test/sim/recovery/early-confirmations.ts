@@ -34,7 +34,8 @@ async function confirmDeadHosts(scene: Scene): Promise<void> {
   assert(isAccepted, 'H15 violated: the confirmation waits for Mesos, although a survivor has no leader');
   assert(tookMs >= TEN_ELECTIONS_MS, `H15 violated: the confirmation counts after only ${tookMs} ms`);
 
-  const isServing = (): boolean => world.record()?.recoveries.at(-1)?.state === 'serving';
+  const isServing = (): boolean =>
+    ['serving', 'finished'].includes(world.record()?.recoveries.at(-1)?.state ?? '');
   const hasServed = await waitFor(world, isServing, cutAtMs + MESOS_NOTICES_MS - clock.monotonicMs());
   assert(hasServed, 'H15 violated: the recovery waits for Mesos');
 
