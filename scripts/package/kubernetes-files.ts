@@ -40,7 +40,7 @@ export function costOfOnePlane(options: JsonObject): string | null {
 
   return (
     'Kubernetes has one control plane, so a dead agent means over five minutes without an API. ' +
-    'Once two agents have room for one, set kubernetes.instances to 2, and kubernetes.port-prefix.'
+    'Once there is room for a second beside the node, set kubernetes.instances to 2, and kubernetes.port-prefix.'
   );
 }
 

@@ -40,6 +40,7 @@ test('after the three commands, each host in turn loses power', {
   expect(await listPods(shell)).toBe(pods);
   expect(await shell.type('dcos kubectl get nodes --output=name')).toBe('node/node-2\n');
 
+  await rebootNode(shell, 'node-2', 'node-1');
   await loseNode(shell, 'node-2', 'node-1');
 });
 
@@ -109,6 +110,23 @@ async function loseHost(shell: DcosShell, host: string): Promise<void> {
 
   await boot();
   await awaitWhole(shell);
+}
+
+/** The bare pod shows that nothing was replaced. */
+async function rebootNode(shell: DcosShell, host: string, successor: string): Promise<void> {
+  const { type } = shell;
+  const boot = cutPower(shell, host);
+  await until('the successor', STEP_MS_MAX, () =>
+    type(`dcos kubectl wait --for=condition=Ready node/${successor}`),
+  );
+
+  await boot();
+  await until(
+    'the former node alone',
+    STEP_MS_MAX,
+    async () => (await type('dcos kubectl get nodes --output=name')) === `node/${host}\n`,
+  );
+  await until('the bare pod', STEP_MS_MAX, () => type('dcos kubectl exec nginx -- true'));
 }
 
 async function loseNode(shell: DcosShell, host: string, successor: string): Promise<void> {

@@ -56,7 +56,13 @@ export const shownAppSchema = z.object({
       }),
     ),
     lastTaskFailure: z
-      .object({ taskId: z.string(), host: z.string(), message: z.string().default(''), version: z.string() })
+      .object({
+        taskId: z.string(),
+        host: z.string(),
+        state: z.string().default(''),
+        message: z.string().default(''),
+        version: z.string(),
+      })
       .nullish(),
   }),
 });

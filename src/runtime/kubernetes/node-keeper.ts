@@ -13,7 +13,7 @@ import {
 } from './first-node-app.ts';
 import type { AgentRoom } from './master-questions.ts';
 import { nextNodeApp } from './node-search.ts';
-import { isIdle, type Standing, standingOf } from './node-succession.ts';
+import { isIdle, mayReturn, type Standing, standingOf } from './node-succession.ts';
 import { type NodeWorld, reportingOnce } from './node-world.ts';
 
 const PAUSE_MS = 2_000;
@@ -80,8 +80,9 @@ export class NodeKeeper {
     if (controlPlane === null) throw new MarathonError('no-app', `Marathon has no app named ${appId}`);
     if (!isWanted) return;
 
-    if (await this.#isSpare(next, first)) return await this.#remove(next);
-    if (await this.#isSpare(first, next)) return await this.#remove(first);
+    const [preferred, other] = mayReturn(next.app) ? [next, first] : [first, next];
+    if (await this.#isSpare(other, preferred)) return await this.#remove(other);
+    if (await this.#isSpare(preferred, other)) return await this.#remove(preferred);
 
     if (first.app !== null || next.app === null || next.standing === 'silent')
       await this.#place(first, next, definition, controlPlane);
@@ -102,7 +103,7 @@ export class NodeKeeper {
   async #isSpare({ app, standing }: Slot, other: Slot): Promise<boolean> {
     if (app === null || standing === 'silent' || other.standing !== 'serving') return false;
 
-    return await isIdle(app, this.#options);
+    return await isIdle(app, standing, this.#options);
   }
 
   async #remove({ id, app }: Slot): Promise<void> {

@@ -311,6 +311,23 @@ test('a successor does not wait for agents that have no room', async (context) =
   expect(await site.successor()).toBe('keys.2');
 });
 
+test('after a reboot, the node returns to its host, and the successor goes', async (context) => {
+  const site = await startServing(context, ['keys.1', 'a', 'b']);
+  const [task] = site.apps.running(NODE);
+  site.nodes.silence('a');
+  await site.successor();
+
+  task?.end('TASK_GONE');
+  await site.stepUntil('the next task', () => site.apps.running(NODE).find((one) => one !== task));
+  await site.keeper.step();
+  expect(site.nodeApps()).toEqual([NODE, NEXT]);
+
+  site.nodes.join('a');
+  await site.keeper.step();
+  expect(site.nodeApps()).toEqual([NODE]);
+  expect(site.apps.running(NODE)).toMatchObject([{ host: 'a' }]);
+});
+
 test('a firewall that hides all agents does not keep the successor away', async (context) => {
   const site = await startServing(context, ['keys.1', 'a', 'b']);
 

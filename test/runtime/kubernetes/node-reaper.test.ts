@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
-import { NodeReaper } from '../../../src/runtime/kubernetes/node-reaper.ts';
+import { NodeReaper, RETURN_MS_MAX } from '../../../src/runtime/kubernetes/node-reaper.ts';
 import { clock } from '../../wait.ts';
 import { createFakeNodes, type FakeNode } from './fake-nodes.ts';
 
@@ -8,15 +8,17 @@ interface Situation extends Partial<FakeNode> {
   /** `null` if the master does not answer. */
   readonly states: readonly string[] | null;
   readonly isAgentActive?: boolean;
+  readonly waitMs?: number;
 }
 
-async function reap({ states, isAgentActive = false, ...node }: Situation) {
+async function reap({ states, isAgentActive = false, waitMs = RETURN_MS_MAX, ...node }: Situation) {
   const nodes = createFakeNodes();
   nodes.join('host', { taskId: 'task', isOverdue: true, answer: 'silent', ...node });
   const said: string[] = [];
+  let nowMs = 0;
   const reaper = new NodeReaper({
     ...nodes,
-    clock,
+    clock: { ...clock, monotonicMs: () => nowMs },
     transport: createHttpTransport(),
     master: {
       readAgents: () => Promise.resolve(isAgentActive ? [{ host: 'Host', cpus: 1, mem: 1, door: null }] : []),
@@ -26,13 +28,14 @@ async function reap({ states, isAgentActive = false, ...node }: Situation) {
   });
 
   await reaper.step();
+  nowMs += waitMs;
   await reaper.step();
   return { left: nodes.names(), said };
 }
 
 test.for<[string, Situation]>([
   ['its task was killed', { states: ['TASK_FAILED'], answer: 'refused', isAgentActive: true }],
-  ['its agent is marked gone', { states: ['TASK_GONE_BY_OPERATOR'] }],
+  ['its agent is marked gone', { states: ['TASK_GONE_BY_OPERATOR'], waitMs: 0 }],
   ['its host is back without the task', { states: [], answer: 'refused', isAgentActive: true }],
   [
     'its host is back as a new agent',
@@ -48,6 +51,10 @@ test.for<[string, Situation]>([
 test.for<[string, Situation]>([
   ['Mesos has not noticed', { states: ['TASK_RUNNING'], isAgentActive: true }],
   ['its kubelet is restarting', { states: ['TASK_RUNNING'], answer: 'refused', isAgentActive: true }],
+  [
+    'its host has only just rebooted',
+    { states: ['TASK_GONE'], answer: 'refused', waitMs: RETURN_MS_MAX - 1 },
+  ],
   ['its host is unreachable', { states: ['TASK_UNREACHABLE'] }],
   [
     'its agent and its kubelet are down, but pods may run',
