@@ -1,4 +1,4 @@
-import { globSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Seat } from '../../src/protocol/record/seat.ts';
@@ -60,6 +60,30 @@ test('if all three databases are torn, a log and a full backup bring every write
   const report = await trial.recovered(2);
   expect([report.by, resultOf(report).loss.kind]).toEqual([null, 'complete']);
   await clients.expectReportedLoss(report, held);
+});
+
+test('if the only member’s database is deleted, its log and a full backup bring every write back', async (context) => {
+  const trial = await startRecoveryTrial(context, { agents: 1 });
+  trial.start(
+    '--archive',
+    trial.archive,
+    '--cluster-size=1',
+    '--snapshot-count=20',
+    '--auto-reseed-max-loss=0s',
+  );
+  const [seat] = (await trial.settled('one member')).record.seats as [Seat];
+  await trial.awaitArchived(await trial.heldRevision(seat));
+  const key = `${TRIAL_NAME}/logged`;
+  for (let count = 1; count <= 50; count += 1)
+    await withClient(seat, (client, signal) => client.put(key, String(count), signal));
+
+  await trial.hosts.powerOff(seat);
+  rmSync(databaseOf(trial, seat));
+  await trial.hosts.powerOn(seat);
+
+  const report = await trial.recovered(2);
+  expect(report).toMatchObject({ by: null, result: { sourceSeat: seat.id, loss: { kind: 'complete' } } });
+  expect((await keysOf(trial.record().seats[0] as Seat)).get(key)).toBe('50');
 });
 
 test('the only member is recovered unasked from the archive, if its database and its log are torn', async (context) => {

@@ -96,15 +96,16 @@ export async function openBackend(file: ReadableFile): Promise<EtcdBackend> {
   const buckets = await bucketsOf(database);
   const keys = buckets.get('key');
   const meta = await pairsOf(buckets.get('meta'), 'meta');
-  // The "meta" bucket must exist, but it is empty in a new etcd 3.4 database.
-  if (keys === undefined || !buckets.has('meta')) {
-    throw unknownSchema('the "key" or "meta" bucket is missing');
-  }
   for (const name of meta.keys()) {
     if (!KNOWN_META.has(name))
       throw unknownSchema(`the "meta" bucket contains the unknown key ${JSON.stringify(name)}`);
   }
   const schema = schemaOf(meta);
+
+  // With nothing unknown in it, this is no newer format. etcd leaves such a file in place of a lost database.
+  if (keys === undefined || !buckets.has('meta'))
+    throw malformed('the database has no "key" or no "meta" bucket');
+
   const scheduled = compactionOf(meta, META.scheduledCompactRevision);
   const finished = compactionOf(meta, META.finishedCompactRevision);
   const compactRevision = scheduled > finished ? scheduled : finished;

@@ -112,8 +112,16 @@ describe('a backend', () => {
       ]),
     );
     expect(await openBackend(empty)).toMatchObject({ revision: 1n, compactRevision: 0n, schema: '3.4' });
-    const without = openBackend(await writeDatabase(new Map([['key', []]])));
-    await expect(without).rejects.toMatchObject({ code: 'schema-unknown' });
+  });
+
+  it.for([
+    [[], 'malformed'],
+    [['key'], 'malformed'],
+    [['meta'], 'malformed'],
+    [['keyIndex', 'meta'], 'schema-unknown'],
+  ] as const)('with only the buckets %j is %s', async ([names, code]) => {
+    const file = await writeDatabase(new Map(names.map((name) => [name, []])));
+    await expect(openBackend(file)).rejects.toMatchObject({ code });
   });
 
   it.for([
