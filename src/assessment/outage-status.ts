@@ -1,4 +1,4 @@
-import { command, type Message, option, readMessage, sentences } from '../base/message.ts';
+import { command, type Message, option, optionName, readMessage, sentences } from '../base/message.ts';
 import { quote } from '../base/shell-quote.ts';
 import type { PublishedView } from '../protocol/api/view.ts';
 import type { RecoveryOutlook } from '../protocol/recovery/outlook.ts';
@@ -115,7 +115,7 @@ function stepOf(view: PublishedView, outlook: RecoveryOutlook): Step & { readonl
   const repair = isArchiveBroken ? 'If you can, repair the archive first, and ask status again. ' : '';
   const warning = outlook.notFound === undefined ? '' : `${describeNotFound(outlook.notFound)} `;
   return {
-    advice: `${first}${repair}${warning}${conditionOf(outlook)} It shows a preview and asks:`,
+    advice: sentences`${first}${repair}${warning}${conditionOf(outlook)} It shows a preview and asks:`,
     command: ['recover', ...source, ...consent, ...hosts.map(hostOffOption)].join(' '),
   };
 }
@@ -129,16 +129,30 @@ export function describeNotFound(slots: readonly string[]): string {
 }
 
 /** Says what must be true before the operator runs `recover`. */
-function conditionOf({ members, seatless }: Pick<RecoveryOutlook, 'members' | 'seatless'>): string {
+function conditionOf(outlook: RecoveryOutlook): Message {
+  const { members, seatless } = outlook;
   const unreachable = members.filter(({ fate }) => fate === 'unreachable');
   if (seatless !== undefined)
     return (
       'Voters that the scheduler does not manage may be serving clients. If the quorum comes back, nothing is lost. ' +
       'Otherwise stop each such etcd, and never start it again. ' +
-      (unreachable.length === 0 ? 'Then run this.' : conditionOf({ members }))
+      (unreachable.length === 0 ? 'Then run this.' : conditionOfHosts(unreachable))
     );
-  if (unreachable.length === 0)
-    return 'If a majority comes back with its disks, nothing is lost. Otherwise run this.';
+  return unreachable.length === 0 ? conditionOfData(outlook) : conditionOfHosts(unreachable);
+}
+
+function conditionOfData({ state, choices, members }: RecoveryOutlook): Message {
+  if (state === 'stuck' && choices.every(({ retry }) => retry === true))
+    return sentences`No source is usable. If you have a snapshot file, start a new cluster from it with ${optionName('--initial-snapshot')}. Run this only after you have repaired or brought back a disk or the archive.`;
+
+  const damaged = members.filter(({ isDamaged }) => isDamaged === true);
+  if (damaged.length > 0 && 2 * damaged.length >= members.length)
+    return 'No restart repairs damaged data, so the quorum will not come back. To recover now, run this.';
+
+  return 'If a majority comes back with its disks, nothing is lost. Otherwise run this.';
+}
+
+function conditionOfHosts(unreachable: RecoveryOutlook['members']): string {
   const oldAddresses = unreachable.flatMap(({ oldAddress }) => oldAddress ?? []);
   if (oldAddresses.length === 0)
     return (

@@ -10,6 +10,7 @@ import { lacksAuthority, needsNewAuthority } from '../tls/archived-state.ts';
 import { listSlotsNotFound, type MemberFate } from './fates.ts';
 import { mayBeApproved } from './lost-quorum.ts';
 import { candidatesOf } from './new-seats.ts';
+import { rejectsData } from './waiting.ts';
 import { testimonyOf } from './witness.ts';
 import { choicesOf, knownRevisionOf } from './write-loss.ts';
 
@@ -80,6 +81,7 @@ export function publishSituation(
   const seatless = [...seatlessAtLarge(pass)];
   const notFound = seatless.length > 0 ? [] : [...listSlotsNotFound(pass, fates)];
   const unread = describeUnread(placesOf(pass));
+  const damaged = fates.filter(rejectsData).map(({ seat }) => seat);
   pass.outlook = {
     outage: outage.id,
     state,
@@ -98,6 +100,7 @@ export function publishSituation(
       slot: seat.slot,
       hostname: seat.hostname,
       agentId: seat.agentId,
+      ...(damaged.includes(seat) ? { isDamaged: true } : {}),
       ...(isElsewhere ? { oldAddress: seat.host } : {}),
       ...(fate === 'silent' && mayBeStarting(pass, seat) ? LAUNCHING : { fate, evidence }),
       ...(status === null && fate !== 'silent' && addresses.get(seat.id) === 'answers'

@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { nextStepOf } from '../../../src/assessment/outage-status.ts';
 import type { MemberStatus } from '../../../src/protocol/member-status.ts';
+import { viewWith } from '../../framework/sample-recovery.ts';
 import type { SmallMember } from '../small-world.ts';
 import { RecoveryWorld } from './recovery-world.ts';
 
@@ -66,6 +68,30 @@ class FailingWorld extends RecoveryWorld {
     }
   }
 }
+
+describe('the advice in a crash loop', () => {
+  function adviceAfter(world: FailingWorld, durationMs: number): string {
+    world.loop(durationMs);
+    world.run(1_000);
+
+    const outlook = world.last?.outlook ?? expect.fail('there is no outage');
+    return String(nextStepOf(viewWith({ outlook }), outlook).advice);
+  }
+
+  test.for([
+    ['fatal error: fault', 'No restart repairs damaged data'],
+    ['fatal error: runtime: out of memory', 'If a majority comes back'],
+  ] as const)('after "%s" is "%s"', ([line, advice]) => {
+    expect(adviceAfter(new FailingWorld({}).failWith(line), 30_000)).toContain(advice);
+  });
+
+  test('says that no source is usable once the only disk has failed', () => {
+    const world = new FailingWorld({ size: 1, hasArchive: false }).failWith('fatal error: fault', ['etcd-0']);
+    world.tornSlots.add('etcd-0');
+
+    expect(adviceAfter(world, 100_000)).toMatch(/No source is usable.*--initial-snapshot.*only after/);
+  });
+});
 
 describe('the only member, whose database is torn', () => {
   function tornWorld(): FailingWorld {
