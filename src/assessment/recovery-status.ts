@@ -92,7 +92,11 @@ function roundedUp(durationMs: number): string {
 /** Returns the old disk that has the most changes which a recovery has lost, if any has some. */
 export function diskWithLostChanges({ result, lateDisks }: RecoveryReport): LateDisk | undefined {
   const changesOn = ({ kept, found }: LateDisk): number => (kept ? (found?.changes ?? 0) : 0);
-  const disks = result?.loss.kind === 'possible' ? lateDisks.filter((disk) => changesOn(disk) > 0) : [];
+  if (result?.loss.kind !== 'possible') return undefined;
+
+  const isAhead = ({ found }: LateDisk): boolean =>
+    BigInt(found?.revision ?? 0) > BigInt(result.file.revision);
+  const disks = lateDisks.filter((disk) => changesOn(disk) > 0 && isAhead(disk));
   return disks.toSorted((left, right) => changesOn(right) - changesOn(left))[0];
 }
 
@@ -126,8 +130,11 @@ export function describeOutcome(report: RecoveryReport): string {
     return [certain + describeLoss(result), ...(overlap === null ? [] : [overlap])].join('. ');
   const { slot, hostname, found } = disk;
   const lost = `the old disk of ${slot} on ${hostname} has ${countOf(found.changes, 'change')}, up to revision ${found.revision}, that the new cluster lacks`;
+  // The end of the recovered log was not known to be committed, so the disk may have other changes in its place.
+  const { revision, committedRevision } = result.file;
+  const doubt = revision === committedRevision ? '' : `, except perhaps any up to revision ${revision}`;
   const verdict = hadStopped(report) ? 'Two clusters did not run' : 'It is unknown whether two clusters ran';
-  return `${lost}. ${overlap ?? verdict}`;
+  return `${lost}${doubt}. ${overlap ?? verdict}`;
 }
 
 /** Returns `null` unless an old member is known to have had a quorum after the new epoch began. */

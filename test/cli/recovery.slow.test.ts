@@ -209,6 +209,12 @@ describe('recover', () => {
       expect(result.stdout).toMatch(/^waiting to see whether.*keeps the survivor’s disk/s);
     });
 
+    test('names the host that was left out', async () => {
+      const { code, stderr, commands } = await run('recover --host-off agent-2 --yes', '', witnessedIn(0));
+      expect([code, commands]).toEqual([1, []]);
+      expect(stderr).toContain('may still be running on agent-1,');
+    });
+
     test('fills in no host', async () => {
       const { code, stdout, stderr, commands } = await run('recover --yes', '', witnessedIn(0));
       expect([code, commands]).toEqual([1, []]);
@@ -326,6 +332,19 @@ test.for([
   );
   expect(text).not.toContain('at most');
 });
+
+test.for([
+  ['121', /^result writes lost: .* lacks, except perhaps any up to revision 121\./],
+  ['122', /^result loss possible: /],
+] as const)(
+  'a report calls no change lost that may be in the recovered revision %s',
+  ([revision, expected]) => {
+    const result = RECOVERY_REPORT.result ?? expect.unreachable();
+    const file = { ...result.file, revision, committedRevision: '120' };
+    const text = renderReport({ ...RECOVERY_REPORT, result: { ...result, file } }, plain);
+    expect(text.replace(/\s+/g, ' ')).toMatch(expected);
+  },
+);
 
 test('status does not show the member of a lost host as running', () => {
   const view = viewWith({});

@@ -61,7 +61,7 @@ test('the processes and volumes of an old epoch return without harm, and an unin
   await until(
     'both disks to be examined',
     PHASE_MS_MAX,
-    () => trial.record().recoveries[0]?.lateDisks.length === 2,
+    () => trial.record().recoveries[0]?.lateDisks.filter(({ found }) => found !== null).length === 2,
   );
   const { lateDisks } = await trial.recovered(2);
   for (const seat of [leader, follower]) {

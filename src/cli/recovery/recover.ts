@@ -80,6 +80,7 @@ async function recover(flags: Flags): Promise<void> {
   stream.write(renderOutlook(view.framework.name, outlook, paintFor(stream, process.env)));
   stream.write(renderNextStep(view, outlook));
   if (!outlook.mayRecover) {
+    assertNoneLeftOut(outlook, flags);
     // Any other next step is something to do, such as resuming a member, and waiting would not replace it.
     const canOnlyLook = nextStepOf(view, outlook).command.startsWith('status --direct');
     throw new RecoveryCommandError(
@@ -158,6 +159,19 @@ function confirmationIn(
   return outlook?.ifConfirmed?.hosts.every((host) => hostOff.includes(host))
     ? outlook.ifConfirmed
     : undefined;
+}
+
+/** No command is offered for copying, because nothing but the operator's own knowledge says that these hosts are off. */
+function assertNoneLeftOut({ ifConfirmed }: RecoveryOutlook, { hostOff }: Flags): void {
+  if (ifConfirmed === undefined || hostOff === undefined) return;
+
+  const hosts = ifConfirmed.hosts.filter((host) => !hostOff.includes(host));
+  if (hosts.length === 0) return;
+
+  const message = `etcd may still be running on ${printable(hosts.join(', '))}, which --host-off does not name`;
+  throw new RecoveryCommandError('host-may-run', message, {
+    hint: 'Make sure that the host of every silent member is switched off, then name each with --host-off.',
+  });
 }
 
 /** The preview must not count on the disks of silent members that the operator is about to confirm as off. */

@@ -19,7 +19,7 @@ export function recoveryChanges(before: ClusterRecord, after: ClusterRecord): re
     ...after.recoveries.flatMap((report) => {
       const old = before.recoveries.find(({ id }) => id === report.id);
       const lateDisks = report.lateDisks
-        .filter(({ seat }) => old?.lateDisks.some((disk) => disk.seat === seat) !== true)
+        .filter(({ seat, message }) => old?.lateDisks.find((disk) => disk.seat === seat)?.message !== message)
         .map(
           ({ slot, hostname, message, kept }): Activity =>
             activity(

@@ -6,7 +6,7 @@ import { hasArchivedDisks } from '../destruction.ts';
 import { compareLogs, forgetData } from '../members/seat-data.ts';
 import { block, type DraftSeat, nameOf, type Pass } from '../pass.ts';
 import { runJob } from './jobs.ts';
-import { reportLateDisk, type Verdict } from './late-disks.ts';
+import { reportLateDisk, reportOverlap, type Verdict } from './late-disks.ts';
 import { rankedDisks } from './sources.ts';
 
 /* Finds out whether the newest data on an old disk is part of the recovery that ended its epoch. */
@@ -39,17 +39,16 @@ export function examine(pass: Pass, seat: DraftSeat, status: MemberStatus): bool
         report?.result == null ? null : { ...report, result: report.result },
       )
     : { kept: false, message: 'the volume holds no data' };
-  if (verdict === null) return false;
+  if (verdict === null) {
+    if (report !== undefined) reportOverlap(pass, report, seat);
+    return false;
+  }
   newest.containedIn = verdict.kept ? null : (report?.result?.epoch ?? null);
   if (!hasRun && seat.oldData.length === 1) delete seat.oldData;
   forgetData(seat);
-  if (report === undefined) return true;
-  report.lateDisks = report.lateDisks.filter((other) => other.seat !== seat.id).slice(1 - LATE_DISKS_MAX);
-  reportLateDisk(pass, report, seat, verdict);
+  if (report !== undefined) reportLateDisk(pass, report, seat, verdict);
   return true;
 }
-
-const LATE_DISKS_MAX = 32;
 
 /** Returns what the volume holds besides its newest data. */
 function olderDataOf({ oldData = [] }: DraftSeat, { identity, recovery }: MemberStatus): readonly OldData[] {
@@ -104,7 +103,7 @@ function compareData(pass: Pass, seat: DraftSeat, afterRevision: string): Verdic
     return { kept: false, message: 'all revisions on the disk were recovered', found };
   return {
     kept: true,
-    message: `the disk has revisions up to ${found.revision}, but only those up to ${afterRevision} were recovered`,
+    message: `the disk has revisions up to ${found.revision}, but only those up to ${afterRevision} are known to have been recovered`,
     found,
   };
 }

@@ -24,6 +24,7 @@ import { relaunchOf } from '../versions/image-fallback.ts';
 import { withCurrentSupervisor } from '../versions/older-supervisors.ts';
 import { hasCurrentData, keepsFailing, liveStatus } from './fates.ts';
 import { killIfSilent, killTask } from './fencing.ts';
+import { withdrawOutlivedBound } from './late-disks.ts';
 import { cancelRecovery } from './lifecycle.ts';
 import { canHoldMember, isTooOldToJoin } from './new-seats.ts';
 import { examine } from './old-disk-examination.ts';
@@ -45,6 +46,7 @@ export function tendOldDisks(pass: Pass, membership: Membership | null): void {
 /** @param isSource whether a recovery could start from the disk, which then needs a supervisor */
 function tend(pass: Pass, membership: Membership | null, disk: Draft<OldDisk>, isSource: boolean): void {
   const { seat } = disk;
+  withdrawOutlivedBound(pass, disk);
   if (membership !== null && reopenLastCopy(pass, membership, seat)) return;
   if (disk.state === 'unread') seat.oldData ??= unknownOldData();
   if (pass.seen.mesos.offered.get(seat.id)?.volume === false)

@@ -117,6 +117,10 @@ export class RecoveryWorld extends SmallWorld {
     this.end(slot, 'ended');
   }
 
+  setQuorumAge(member: SmallMember, quorumAgeMs: number | null): void {
+    this.#change(member, { quorumAgeMs });
+  }
+
   approve(changes: Partial<RecoverCommand> = {}): CommandAnswer {
     const defaults = { outage: null, source: null, hostsOff: [], mayDropAuthentication: false };
     return this.tell({ kind: 'recover', by: 'an operator', ...defaults, ...changes });

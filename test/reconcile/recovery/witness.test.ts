@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { nextStepOf } from '../../../src/assessment/outage-status.ts';
+import { describeOutcome } from '../../../src/assessment/recovery-status.ts';
 import { viewWith } from '../../framework/sample-recovery.ts';
 import { RecoveryWorld } from './recovery-world.ts';
 
@@ -103,4 +104,51 @@ test('the wait that is shown for a silent member is the one that this scheduler 
   world.silentMs += 40_000;
   world.step();
   expect(world.last?.outlook).toMatchObject({ mayRecover: true });
+});
+
+/** Recovers without two hosts. The kills of their tasks have not arrived yet. */
+function recoveredWorld() {
+  const world = worldWithout(['etcd-1', 'etcd-2']);
+  const [member, seat] = [world.member('etcd-1'), world.seat('etcd-1')];
+  world.killsAreLost = true;
+  world.approve({ hostsOff: HOSTS });
+  world.untilEpoch(2);
+  world.run(5_000);
+  expect(world.report?.result?.loss).toEqual({ kind: 'possible', boundMs: expect.any(Number) });
+  return { world, member, seat };
+}
+
+test.for([
+  ['TASK_KILLED', 'SOURCE_EXECUTOR', null],
+  ['TASK_FAILED', 'SOURCE_EXECUTOR', null],
+  ['TASK_GONE', 'SOURCE_AGENT', expect.any(Number)],
+] as const)('the bound holds only if a confirmed task ended with its host', ([state, source, boundMs]) => {
+  const { world, seat } = recoveredWorld();
+  const end = { standing: 'ended', state, source, reason: '', message: '', atMs: world.nowMs } as const;
+  world.tasks.set(seat.task, { kind: 'over', end, agentId: seat.agentId });
+  world.offered.set(seat.id, { volume: true, complete: true });
+  world.until(() => world.report?.lateDisks.length === 1);
+  expect(world.report?.result?.loss).toEqual({ kind: 'possible', boundMs });
+});
+
+test('the report keeps the quorum of a supervisor that is killed before its disk is read', () => {
+  const { world, member, seat } = recoveredWorld();
+  member.up = true;
+  world.setQuorumAge(member, 0);
+  world.step();
+
+  const end = { standing: 'ended', state: 'TASK_KILLED', source: 'SOURCE_EXECUTOR' } as const;
+  const { task, agentId } = seat;
+  world.tasks.set(task, {
+    kind: 'over',
+    end: { ...end, reason: '', message: '', atMs: world.nowMs },
+    agentId,
+  });
+  world.offered.set(seat.id, { volume: true, complete: true });
+  member.up = false;
+  world.setQuorumAge(member, null);
+  world.until(() => world.report?.lateDisks[0]?.kept === false);
+  expect(describeOutcome(world.report ?? expect.unreachable())).toMatch(
+    /^an unknown number.*Two clusters ran/,
+  );
 });
