@@ -107,7 +107,8 @@ function isStarting(shown: ShownApp, sighting: Sighting | null, clock: Clock): b
   const ageMs = clock.wallMs() - Date.parse(shown.versionInfo?.lastConfigChangeAt ?? '');
   const hasAnswered = shown.tasks.some((task) => task.healthCheckResults.some((result) => result?.alive));
   // Marathon's health check passes long before the API is ready, and on a busy agent the first answers are slow.
-  const isWarmingUp = sighting?.plane.state === 'unready' || ['starting', 'slow'].includes(sighting?.state ?? '');
+  const isWarmingUp =
+    sighting?.plane.state === 'unready' || ['starting', 'slow'].includes(sighting?.state ?? '');
   return Math.abs(ageMs) < START_MS_MAX && (isWarmingUp || !hasAnswered);
 }
 
