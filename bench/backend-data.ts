@@ -13,6 +13,8 @@ const VALUE_BYTES = 1000;
 /** Three keys fit on a 4 KiB page. */
 export const KEYS_PER_MIB = 768;
 const BATCH_REVISIONS = 1000;
+/** No lease may end during a benchmark. */
+const LEASE_SECONDS = 24n * 3600n;
 
 interface Put {
   readonly key: Uint8Array | string;
@@ -20,15 +22,24 @@ interface Put {
   readonly createRevision: bigint;
   readonly revision: bigint;
   readonly version: bigint;
+  readonly lease?: bigint;
 }
 
-const keyValue = ({ key, value, createRevision, revision, version }: Put): Buffer =>
+/** What the keys of a snapshot hold, by their index. The leases have the IDs from 1 to `leases`, and 0 is none. */
+export interface Content {
+  readonly leases: number;
+  leaseOf(index: number): number;
+  valueOf(index: number): Uint8Array;
+}
+
+const keyValue = ({ key, value, createRevision, revision, version, lease = 0n }: Put): Buffer =>
   encodeFields([
     [1, key],
     [2, createRevision],
     [3, revision],
     [4, version],
     [5, value],
+    ...(lease === 0n ? [] : [[6, lease] as const]),
   ]);
 
 const putEvent = (put: Put): Buffer => encodeFields([[2, keyValue(put)]]);
@@ -72,14 +83,22 @@ export function* replayed(
 
 let objects: Buffer | undefined;
 
-/** Key number `index` is created at revision `index` + 2. Its values are equally long pieces of Kubernetes' objects. */
-function putOf(index: number, revision: bigint, version: bigint, valueBytes = VALUE_BYTES): Put {
+/** Cuts the recorded Kubernetes objects into equally long pieces. */
+export function recordedPiece(number: number, bytes: number): Buffer {
   objects ??= Buffer.concat(recordedPuts().map(({ value }) => value));
-  const start = (Number(revision) * valueBytes) % (objects.byteLength - valueBytes);
-  const [key, value] = [
-    `bench/${String(index).padStart(10, '0')}`,
-    objects.subarray(start, start + valueBytes),
-  ];
+  const start = (number * bytes) % (objects.byteLength - bytes);
+  return objects.subarray(start, start + bytes);
+}
+
+const RECORDED: Content = {
+  leases: 0,
+  leaseOf: () => 0,
+  valueOf: (index) => recordedPiece(index + 2, VALUE_BYTES),
+};
+
+/** Key number `index` is created at revision `index` + 2. */
+function putOf(index: number, revision: bigint, version: bigint, value: Uint8Array): Put {
+  const key = `bench/${String(index).padStart(10, '0')}`;
   return { key, value, createRevision: BigInt(index + 2), revision, version };
 }
 
@@ -88,7 +107,8 @@ export function* batchesAfter(revision: bigint, events: number): Generator<Splic
   for (let from = 0; from < events; from += BATCH_REVISIONS) {
     const revisions = Array.from({ length: Math.min(BATCH_REVISIONS, events - from) }, (_, offset) => {
       const next = revision + BigInt(from + offset + 1);
-      return { revision: next, events: [putEvent(putOf(from + offset, next, 2n))] };
+      const value = recordedPiece(Number(next), VALUE_BYTES);
+      return { revision: next, events: [putEvent(putOf(from + offset, next, 2n, value))] };
     });
     yield { revisions, leases: [] };
   }
@@ -96,13 +116,12 @@ export function* batchesAfter(revision: bigint, events: number): Generator<Splic
 
 /**
  * Writes a snapshot file.
- * @param isAged whether all revisions but the last are compacted, and the pages lie in random order
+ * @param options.isAged whether all revisions but the last are compacted, and the pages lie in random order
  */
 export async function writeFull(
   path: string,
   keys: number,
-  isAged = false,
-  valueBytes = VALUE_BYTES,
+  { content = RECORDED, isAged = false }: { readonly content?: Content; readonly isAged?: boolean } = {},
 ): Promise<void> {
   const file = await createLocalFile(path);
   const writer = isAged
@@ -111,9 +130,27 @@ export async function writeFull(
   writer.begin(BUCKETS.key);
   for (let index = 0; index < keys; index += 1) {
     const revision = BigInt(index + 2);
-    writer.append(revisionKey(revision, 0, false), keyValue(putOf(index, revision, 1n, valueBytes)));
+    const put = putOf(index, revision, 1n, content.valueOf(index));
+    writer.append(
+      revisionKey(revision, 0, false),
+      keyValue({ ...put, lease: BigInt(content.leaseOf(index)) }),
+    );
     await writer.drain();
   }
+
+  writer.begin(BUCKETS.lease);
+  for (let id = 1n; id <= content.leases; id += 1n) {
+    const key = Buffer.alloc(8);
+    key.writeBigUInt64BE(id);
+    writer.append(
+      key,
+      encodeFields([
+        [1, id],
+        [2, LEASE_SECONDS],
+      ]),
+    );
+  }
+
   writer.begin(BUCKETS.meta);
   writer.append(META.consistentIndex, Buffer.alloc(8, 1));
   for (const name of isAged ? [META.finishedCompactRevision, META.scheduledCompactRevision] : [])

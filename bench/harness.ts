@@ -18,7 +18,7 @@ export interface Comparison {
     | '%'
     | '% of a core';
   /** The highest acceptable result, or the lowest for a rate. */
-  readonly aim: number;
+  readonly aim?: number;
   /** Whether `aim` limits the ratio to the baseline (default), the absolute value, or the excess over the baseline. */
   readonly judged?: 'ratio' | 'value' | 'excess';
 }
@@ -41,7 +41,7 @@ export interface Timing {
   readonly seconds: number;
   readonly steps: readonly TimedStep[];
 }
-type TimedStep = readonly [name: string, seconds: number];
+export type TimedStep = readonly [name: string, seconds: number];
 
 export type Note = (line: string) => void;
 
@@ -111,10 +111,12 @@ export function print(results: readonly BenchResult[], json: boolean): void {
 }
 
 function aimOf({ judged = 'ratio', aim, unit }: BenchResult): string {
+  if (aim === undefined) return '';
   return { ratio: `${aim}`, value: `${aim} ${unit}`, excess: `+${aim} ${unit}` }[judged];
 }
 
 function isMissed({ judged = 'ratio', value, floor, ratio, aim, unit }: BenchResult): boolean {
+  if (aim === undefined) return false;
   const result = { ratio, value, excess: value - floor }[judged];
   return unit.endsWith('/s') ? result < aim : result > aim;
 }

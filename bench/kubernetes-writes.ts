@@ -2,11 +2,10 @@ import { spawn } from 'node:child_process';
 import { randomBytes, randomInt, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { serialize } from 'node:v8';
 import { readEvent } from '../src/backup/format/events.ts';
 import { createStreamClient } from '../src/etcd/stream-client.ts';
 import { never } from '../test/backup/sample-log.ts';
@@ -15,7 +14,7 @@ import { createKubeClient, type KubeClient } from '../test/kubernetes/kube-clien
 import { clock, freePorts, until } from '../test/wait.ts';
 import { startBenchEtcd } from './bench-etcd.ts';
 import { MissingRequirement } from './harness.ts';
-import { RECORDING, type Recording } from './recording.ts';
+import { keepRecording, RECORDING, type Recording } from './recording.ts';
 
 const NODES = 200;
 const PODS_PER_NODE = 5;
@@ -34,8 +33,7 @@ export async function recordKubernetes(note: (line: string) => void): Promise<vo
   const etcd = await startBenchEtcd(directory, null);
   try {
     await withApiServer(directory, etcd.url, work);
-    await mkdir(dirname(RECORDING), { recursive: true });
-    await writeFile(RECORDING, serialize(await recordingOf(etcd.url)));
+    await keepRecording(await recordingOf(etcd.url), WRITES);
   } finally {
     await etcd.stop();
     await rm(directory, { recursive: true });
@@ -67,6 +65,8 @@ async function withApiServer(
   const [port = 0] = await freePorts(1);
   const flags = {
     'etcd-servers': etcdUrl,
+    // A compaction would remove the writes before they are read.
+    'etcd-compaction-interval': 0,
     'bind-address': '127.0.0.1',
     'advertise-address': '127.0.0.1',
     'secure-port': port,

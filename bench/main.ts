@@ -2,6 +2,7 @@ import { parseArgs } from 'node:util';
 import { benchBinary } from './bench-etcd.ts';
 import { type Build, findBuilds } from './builds.ts';
 import { type Benchmark, type BenchResult, MissingRequirement, print } from './harness.ts';
+import { enterOwnNetwork } from './hosts.ts';
 import { leaveNothingBehind } from './leftovers.ts';
 import { describeMachine } from './machine.ts';
 import type { SizeOptions } from './size/load.ts';
@@ -19,8 +20,9 @@ const COMPARING: Loaders = {
   'move-in': async (builds) => (await import('./move-in.ts')).moveInOf(builds, sizesMib),
   pause: async (builds) => (await import('./pause.ts')).pauseOf(builds),
   'proxy-lists': async (builds) => (await import('./proxy-lists.ts')).proxyListsOf(builds),
-  recovery: async (builds) => (await import('./recovery.ts')).recoveryOf(builds, sizesMib, false),
-  'recovery-aged': async (builds) => (await import('./recovery.ts')).recoveryOf(builds, sizesMib, true),
+  recovery: async (builds) => (await import('./recovery.ts')).recoveryOf(builds, recovery),
+  'recovery-aged': async (builds) =>
+    (await import('./recovery.ts')).recoveryOf(builds, { ...recovery, isAged: true }),
 };
 const BENCHMARKS: Loaders = {
   ...COMPARING,
@@ -52,6 +54,8 @@ const SIZE_MIB_MAX = 1800;
 /** Writes a second at which one core for the members and their clients is still half idle. */
 const HALF_IDLE_RATE = 50;
 const DAY_PARTS = ['separate-hosts', 'test-restore', 'jobs'];
+/** A recovery gets the settings for 8 GiB if it needs them. */
+const RECOVERY_MIB_MAX = 6144;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -59,6 +63,7 @@ const { values, positionals } = parseArgs({
     json: { type: 'boolean', default: false },
     repeats: { type: 'string', default: '7' },
     sizes: { type: 'string', default: '0,100,1024' },
+    links: { type: 'string', default: '0' },
     size: { type: 'string' },
     mem: { type: 'string' },
     rate: { type: 'string' },
@@ -71,7 +76,12 @@ const loaders = positionals.flatMap((name) => BENCHMARKS[name] ?? []);
 const areNamesKnown = loaders.length > 0 && loaders.length === positionals.length;
 const repeats = Number(values.repeats);
 const sizesMib = values.sizes.split(',').map(Number);
-const areSizesValid = sizesMib.every((size) => Number.isInteger(size) && size >= 0 && size <= SIZE_MIB_MAX);
+const isRecovery = positionals.every((name) => name.startsWith('recovery'));
+const sizeMibMax = isRecovery ? RECOVERY_MIB_MAX : SIZE_MIB_MAX;
+const areSizesValid = sizesMib.every((size) => Number.isInteger(size) && size >= 0 && size <= sizeMibMax);
+const links = values.links.split(',').map(Number);
+const hasLimitedLink = links.some((megabits) => megabits > 0);
+const areLinksValid = /^\d+(,\d+)*$/.test(values.links) && (isRecovery || !hasLimitedLink);
 const sized = (sizeMib: number, rate = 200): SizeOptions => ({
   sizeMib: Number(values.size ?? sizeMib),
   writesPerSecond: Number(values.rate ?? rate),
@@ -80,28 +90,31 @@ const areCountsValid = [values.repeats, values.size ?? '1', values.mem ?? '1', v
   (text) => /^[1-9]\d*$/.test(text),
 );
 const skipped = values.skip?.split(',') ?? [];
-const arePartsKnown = skipped.every((part) => DAY_PARTS.includes(part));
+const arePartsKnown = skipped.every((part) => DAY_PARTS.includes(part) || part === 'learners');
+const recovery = { sizesMib, links, isAged: false, skipsLearners: skipped.includes('learners') };
 const canCompare =
   (values.against ?? values.profiles) === undefined || positionals.every((name) => name in COMPARING);
-if (!areNamesKnown || !areSizesValid || !areCountsValid || !arePartsKnown || !canCompare) {
+if (!areNamesKnown || !areSizesValid || !areLinksValid || !areCountsValid || !arePartsKnown || !canCompare) {
   process.stderr.write(
     `usage: npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…] [--size MIB] [--rate N] [--mem MIB]\n` +
-      '         [--against CHECKOUT] [--profiles DIRECTORY] [--skip PART,…]\n' +
+      '         [--links MBIT,…] [--against CHECKOUT] [--profiles DIRECTORY] [--skip PART,…]\n' +
       `NAME is one of ${Object.keys(BENCHMARKS).join(', ')}; N is at least 1.\n` +
-      `--sizes lists the store sizes for recovery, move-in and undo, each from 0 to ${SIZE_MIB_MAX} MiB.\n` +
+      `--sizes lists the store sizes for recovery, move-in and undo, each from 0 to ${SIZE_MIB_MAX} MiB, or to ${RECOVERY_MIB_MAX} for recovery.\n` +
+      '--links lists the limits of each host’s link for recovery. 0 stands for one machine.\n' +
       '--size and --rate are the store size and the writes a second for archiving, day, bad-day, follow, history, limits and largest.\n' +
       '--size is also the largest store for stall, and the store for follow-large.\n' +
       '--mem is the memory of each member for limits.\n' +
       '--against also measures the build in another checkout, and --profiles keeps CPU profiles.\n' +
       `  Both are for ${Object.keys(COMPARING).join(', ')}.\n` +
-      `--skip leaves out parts of day: ${DAY_PARTS.join(', ')}.\n`,
+      `--skip leaves out parts of day: ${DAY_PARTS.join(', ')}; or of recovery: learners.\n`,
   );
   process.exit(2);
 }
 const note = (line: string): void => void process.stderr.write(`${line}\n`);
-leaveNothingBehind();
 const results: BenchResult[] = [];
 try {
+  if (hasLimitedLink) enterOwnNetwork();
+  leaveNothingBehind();
   note(describeMachine());
   const builds = findBuilds(values, note);
   if (positionals.some((name) => name in COMPARING)) note(`etcd ${benchBinary().version.text}`);

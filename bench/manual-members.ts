@@ -6,11 +6,13 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { type EtcdStart, etcdArguments } from '../src/etcd/arguments.ts';
 import { createEtcdClient } from '../src/etcd/client.ts';
+import type { ClientIdentity, EtcdEndpoint } from '../src/etcd/port.ts';
 import { parseEtcdVersion } from '../src/protocol/etcd-versions.ts';
 import { etcdOptions } from '../src/protocol/launch.ts';
 import { findEtcdProgram } from '../src/runtime/artifact/etcd-program.ts';
 import { createSystemClock } from '../src/runtime/machine/clock.ts';
 import { freePorts } from '../test/wait.ts';
+import { type Host, hostAt } from './hosts.ts';
 import { startServer } from './scheduler-process.ts';
 import { until, untilHealthy, untilListening } from './timed-cluster.ts';
 
@@ -18,7 +20,9 @@ const clock = createSystemClock();
 
 export interface ManualMember {
   readonly name: string;
-  readonly scheme: 'http' | 'https';
+  readonly host: Host;
+  /** What its clients show, if it has TLS. */
+  readonly identity: ClientIdentity | undefined;
   readonly peerPort: number;
   readonly clientPort: number;
   readonly directory: string;
@@ -33,16 +37,20 @@ export interface ManualMembers {
   createMember(): Promise<ManualMember>;
   /** Writes the member's data directory with etcd's own tool. */
   restore(member: ManualMember, etcdutl: string, snapshot: string): PromiseWithChild<unknown>;
-  /** Restored members skip the initial corruption check, as under a supervisor. It makes them wait for each other. */
-  start(member: ManualMember, state: 'new' | 'existing' | 'restored'): void;
+  start(member: ManualMember, state: 'new' | 'existing', ...flags: readonly string[]): void;
   /** Adds a learner, and promotes it as soon as it has caught up. */
   grow(): Promise<void>;
   close(): Promise<void>;
 }
 
+interface ManualOptions extends Pick<EtcdStart, 'tls' | 'unchecked'> {
+  readonly quotaBytes?: number;
+  readonly identity?: ClientIdentity;
+}
+
 export async function createManualMembers(
   binary = 'etcd',
-  { quotaBytes, ...security }: Pick<EtcdStart, 'tls'> & { readonly quotaBytes?: number } = {},
+  { quotaBytes, identity, ...settings }: ManualOptions = {},
 ): Promise<ManualMembers> {
   const etcd = await findEtcdProgram(binary);
   const directory = await mkdtemp(join(tmpdir(), 'etcd-by-hand-'));
@@ -53,14 +61,15 @@ export async function createManualMembers(
     created += 1;
     return {
       name: `hand-${created}`,
-      scheme: security.tls === undefined ? 'http' : 'https',
+      host: hostAt(created - 1),
+      identity,
       peerPort,
       clientPort,
       directory: join(directory, `hand-${created}`),
       process: null,
     };
   };
-  const start: ManualMembers['start'] = (member, state) => {
+  const start: ManualMembers['start'] = (member, state, ...flags) => {
     const args = etcdArguments({
       version: parseEtcdVersion(`etcd Version: ${etcd.version}`),
       name: member.name,
@@ -70,14 +79,13 @@ export async function createManualMembers(
       listenClientUrls: [clientUrl(member)],
       peerUrl: peerUrl(member),
       clientUrl: clientUrl(member),
-      state: state === 'restored' ? 'new' : state,
-      unchecked: state === 'restored',
+      state,
       token: 'by-hand',
       initialCluster: members.map((each) => ({ name: each.name, peerUrl: peerUrl(each) })),
       options: etcdOptions.parse({ quotaBytes }),
-      ...security,
+      ...settings,
     });
-    member.process = startServer([etcd.path, ...args]);
+    member.process = startServer([...member.host.prefix, etcd.path, ...args, ...flags]);
   };
   const grow = async (): Promise<void> => {
     const contact = members[0] as ManualMember;
@@ -87,8 +95,8 @@ export async function createManualMembers(
     start(next, 'existing');
     await untilListening(clientUrl(next));
     await until(async (signal) => {
-      const learner = createEtcdClient({ url: clientUrl(next) }, clock);
-      const leader = createEtcdClient({ url: clientUrl(contact) }, clock);
+      const learner = createEtcdClient(endpointOf(next), clock);
+      const leader = createEtcdClient(endpointOf(contact), clock);
       try {
         const target = await leader.status(signal);
         const reached = await learner.status(signal);
@@ -135,17 +143,23 @@ export function onMember<T>(
   member: ManualMember,
   work: (client: ReturnType<typeof createEtcdClient>, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const client = createEtcdClient({ url: clientUrl(member) }, clock);
+  const client = createEtcdClient(endpointOf(member), clock);
   const results: T[] = [];
   return until(async (signal) => results.push(await work(client, signal)) > 0)
     .then(() => results[0] as T)
     .finally(() => client.close());
 }
 
-export const peerUrl = (member: ManualMember): string => `${member.scheme}://127.0.0.1:${member.peerPort}`;
-export const clientUrl = (member: ManualMember): string =>
-  `${member.scheme}://127.0.0.1:${member.clientPort}`;
+const urlOf = ({ identity, host }: ManualMember, port: number): string =>
+  `${identity === undefined ? 'http' : 'https'}://${host.address}:${port}`;
+export const peerUrl = (member: ManualMember): string => urlOf(member, member.peerPort);
+export const clientUrl = (member: ManualMember): string => urlOf(member, member.clientPort);
+
+export function endpointOf(member: ManualMember): EtcdEndpoint {
+  const { identity } = member;
+  return { url: clientUrl(member), ...(identity !== undefined && { identity: () => identity }) };
+}
 
 export function untilHealthyMember(member: ManualMember): Promise<void> {
-  return untilHealthy(clientUrl(member));
+  return untilHealthy(endpointOf(member));
 }

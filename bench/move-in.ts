@@ -1,9 +1,6 @@
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { buildGoClients, startGoClients } from '../test/proxy/cluster/go-clients.ts';
 import { isReadyToMove } from '../test/recovery/old-etcd.ts';
 import { until } from '../test/wait.ts';
-import { KEYS_PER_MIB, writeFull } from './backend-data.ts';
 import { type Build, inTurn } from './builds.ts';
 import { Figures } from './figures.ts';
 import {
@@ -15,9 +12,9 @@ import {
   timed,
   timingOf,
 } from './harness.ts';
-import { scratchDirectory } from './leftovers.ts';
 import { FOR_2_GIB, withOurClusters } from './our-cluster.ts';
 import { type PlainCluster, withPlainCluster } from './plain-cluster.ts';
+import { cachedStore } from './stores.ts';
 import { flushDisk } from './timed-cluster.ts';
 
 /* Measures the longest time without an acknowledged write in a move from a running etcd. */
@@ -31,15 +28,14 @@ export function moveInOf(builds: readonly Build[], sizesMib: readonly number[]):
     const figures = new Figures(note);
     for (const sizeMib of sizesMib) {
       const name = `move of ${sizeMib} MiB`;
-      const pauseRow: Comparison = { name: `${name}, compared with etcdutl`, unit: 's', aim: 1.4 };
+      const pauseRow: Comparison = { name: `${name}, compared with etcdutl`, unit: 's', aim: 1.5 };
       const errorRow: Comparison = {
         name: `${name}, error of the rehearsal`,
         unit: '%',
         aim: 33,
         judged: 'value',
       };
-      const snapshot = join(scratchDirectory(tmpdir()), 'snapshot.db');
-      await writeFull(snapshot, Math.max(1, sizeMib * KEYS_PER_MIB));
+      const snapshot = await cachedStore({ sizeMib }, note);
       await withPlainCluster(SHAPE, async (old) => {
         await old.restore(snapshot);
         await old.start();

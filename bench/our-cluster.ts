@@ -4,11 +4,14 @@ import { mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { EtcdEndpoint } from '../src/etcd/port.ts';
+import { createLocalPrograms } from '../src/local/cluster/local-programs.ts';
+import type { MesosPrograms } from '../src/local/cluster/mesos-programs.ts';
 import { readProcessTable } from '../src/local/containers/process-table.ts';
 import { CLUSTER_VARIABLE, markedProcesses } from '../src/local/containers/reaper.ts';
 import type { PublishedView } from '../src/protocol/api/view.ts';
 import { clientUrlOf } from '../src/protocol/launch.ts';
 import type { Seat } from '../src/protocol/record/seat.ts';
+import { PROGRAM } from '../test/built-program.ts';
 import { createCleanups } from '../test/cleanups.ts';
 import { stateOf } from '../test/e2e/scheduler-process.ts';
 import { agentNames } from '../test/e2e/small-agents.ts';
@@ -21,13 +24,14 @@ import { clock, GiveUp, runUntilStopped, until } from '../test/wait.ts';
 import { benchBinary } from './bench-etcd.ts';
 import type { Build } from './builds.ts';
 import type { Note } from './harness.ts';
+import { hostAt, makeDistant } from './hosts.ts';
 import { type ProfiledProgram, profiledProgram } from './profiles/profiled-program.ts';
 import { signalAll } from './signals.ts';
 import { type ContainerMode, Containers, type Limits } from './size/containers.ts';
 import type { JobHost } from './size/host.ts';
 
 /** A column of the manual's table of sizes. */
-interface Sizing {
+export interface Sizing {
   readonly quotaMib: number;
   readonly member: Limits;
   readonly scheduler: Limits;
@@ -42,6 +46,10 @@ export const FOR_8_GIB: Sizing = {
   member: { cpus: 2, memMib: 10_240 },
   scheduler: { cpus: 1, memMib: 1024 },
 };
+
+/** A store of 2 GiB would exceed the smaller quota. */
+export const sizingFor = (sizeMib: number): Sizing =>
+  sizeMib < FOR_2_GIB.quotaMib * 0.9 ? FOR_2_GIB : FOR_8_GIB;
 
 export interface Shape extends Sizing {
   readonly members: number;
@@ -71,12 +79,14 @@ export async function withOurClusters<T>(
 ): Promise<T> {
   const { members, spareAgents, mesosHome: home } = shape;
   const resources = { cpus: 4, memMb: 16_384, diskMb: 32_768 };
-  const agents = agentNames(members + spareAgents).map((hostname) => ({ hostname, ...resources }));
+  const names = agentNames(members + spareAgents);
+  const agents = names.map((hostname, index) => ({ hostname, ip: hostAt(index).address, ...resources }));
   const path = process.env['PATH'] ?? '';
-  const mesos = {
-    ...APACHE_DEFAULTS,
-    ...(home != null && { programs: createApacheMesos({ home, isolation: 'posix', path }) }),
-  };
+  const programs =
+    home == null
+      ? createLocalPrograms([process.execPath, PROGRAM])
+      : createApacheMesos({ home, isolation: 'posix', path });
+  const mesos = { ...APACHE_DEFAULTS, programs: onHosts(programs, names) };
   const clusters: OurCluster[] = [];
   try {
     for (const build of builds)
@@ -89,6 +99,18 @@ export async function withOurClusters<T>(
   } finally {
     await Promise.all(clusters.map((cluster) => cluster.end()));
   }
+}
+
+/** The tasks of an agent inherit its host. */
+function onHosts(programs: MesosPrograms, hostnames: readonly string[]): MesosPrograms {
+  return {
+    ...programs,
+    agent: (settings) => {
+      const command = programs.agent(settings);
+      const [program, ...args] = hostAt(hostnames.indexOf(settings.hostname)).prefix;
+      return program === undefined ? command : { ...command, words: [program, ...args, ...command.words] };
+    },
+  };
 }
 
 /** A cluster as `init` sets it up: with TLS, tokens and an encrypted archive. */
@@ -128,6 +150,7 @@ export class OurCluster {
       '--auto-reseed-interval': '0s',
     };
     this.#options = [...Object.entries(options).flat().map(String), ...shape.options];
+    makeDistant(Number(new URL(trial.apiUrl).port));
     this.#startScheduler([]);
     if (shape.cgroups !== undefined)
       this.#cleanups.onTestFinished(runUntilStopped((signal) => this.#keepConfining(signal)));
@@ -220,8 +243,7 @@ export class OurCluster {
 
   /** Runs `work` once the cluster is thawed and healthy, and freezes it afterwards. */
   async awake<T>(work: () => Promise<T>): Promise<T> {
-    this.#thaw();
-    await clock.sleep(THAW_MS);
+    await this.#thaw();
     await this.awaitHealthy();
     const result = await work();
     this.freeze();
@@ -242,10 +264,12 @@ export class OurCluster {
     await this.trial.end(false);
   }
 
-  #thaw(): void {
-    if (this.#frozen !== null)
-      signalAll('SIGCONT', [...this.#frozen.own.toReversed(), ...this.#frozen.mesos]);
+  async #thaw(): Promise<void> {
+    if (this.#frozen === null) return;
+
+    signalAll('SIGCONT', [...this.#frozen.own.toReversed(), ...this.#frozen.mesos]);
     this.#frozen = null;
+    await clock.sleep(THAW_MS);
   }
 
   #startScheduler(more: readonly string[]): void {

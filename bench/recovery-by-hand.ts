@@ -1,41 +1,65 @@
-import { execFile } from 'node:child_process';
-import { rename } from 'node:fs/promises';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
-import { type Timing, timed, timingOf } from './harness.ts';
-import { FOR_2_GIB } from './our-cluster.ts';
-import { withPlainCluster } from './plain-cluster.ts';
-import { flushDisk } from './timed-cluster.ts';
+import { createReadStream } from 'node:fs';
+import { finished } from 'node:stream/promises';
+import { timed } from './harness.ts';
+import { withLinks } from './hosts.ts';
+import type { Sizing } from './our-cluster.ts';
+import { type PlainCluster, withPlainCluster } from './plain-cluster.ts';
+import { flushDisk, type RecoveryTiming, recoveryTimingOf } from './timed-cluster.ts';
 
-const execute = promisify(execFile);
+/* The two ways to restore a quorum with etcd's own tools, using nothing of etcd-mesos. */
 
-export interface Baselines {
-  /** What no recovery can do without: three durable copies, their checksums, and the start of etcd. */
-  readonly plainTools: Timing;
-  /** The procedure that etcd documents. */
-  readonly etcdutl: Timing;
+export interface ByHand {
+  readonly snapshot: string;
+  readonly sizing: Sizing;
+  /** The limit of each host's link, or 0 for one machine. */
+  readonly megabits: number;
+  readonly skipsLearners: boolean;
 }
 
-/** Starts three members from a snapshot file, using nothing of etcd-mesos. The baselines share the time of the start. */
-export async function recoverByHand(snapshot: string): Promise<Baselines> {
-  return await withPlainCluster({ ...FOR_2_GIB, members: 3 }, async (cluster) => {
-    const files = cluster.members.map(({ directory }) => ({
-      database: join(directory, 'member/snap/db'),
-      source: `${directory}.db`,
-    }));
-    await flushDisk();
-    const restore = await timed('snapshot restore', () => cluster.restore(snapshot));
-    for (const { database, source } of files) await rename(database, source);
-    await flushDisk();
-    const copy = await timed('copy and checksum', () =>
-      Promise.all(files.map(({ source, database }) => copyAndHash(source, database))),
-    );
-    const start = await timed('start', () => cluster.start());
-    return { plainTools: timingOf([copy, start]), etcdutl: timingOf([restore, start]) };
-  });
+export type Way = 'etcdutl' | '--force-new-cluster';
+
+/** The cluster that the first way restores is the one that loses its quorum in the second. */
+export async function recoverByHand(
+  { snapshot, sizing, megabits, skipsLearners }: ByHand,
+  report: (way: Way, timing: RecoveryTiming) => void,
+): Promise<void> {
+  // A snapshot that has just been saved is in the page cache.
+  await finished(createReadStream(snapshot, { highWaterMark: 1024 ** 2 }).resume());
+
+  await withPlainCluster({ ...sizing, members: 3 }, (cluster) =>
+    withLinks(megabits, async () => {
+      await flushDisk();
+      report('etcdutl', await restoreSnapshot(cluster, snapshot, megabits > 0));
+      if (skipsLearners) return;
+
+      await cluster.loseMajority();
+      await flushDisk();
+      report('--force-new-cluster', await forceNewCluster(cluster));
+    }),
+  );
 }
 
-async function copyAndHash(source: string, database: string): Promise<void> {
-  await execute('cp', ['--reflink=never', source, database]);
-  await Promise.all([execute('sync', [database]), execute('openssl', ['dgst', '-sha256', database])]);
+/** The procedure that etcd documents. */
+async function restoreSnapshot(
+  cluster: PlainCluster,
+  snapshot: string,
+  needsCopies: boolean,
+): Promise<RecoveryTiming> {
+  const restore = needsCopies
+    ? await timed('copy and snapshot restore', () => cluster.copyAndRestore(snapshot))
+    : await timed('snapshot restore', () => cluster.restore(snapshot));
+
+  const startMs = Date.now();
+  const { firstMs, allMs } = await cluster.start();
+  return recoveryTimingOf([restore, ['start', (allMs - startMs) / 1000]], allMs - firstMs);
+}
+
+/** etcd allows one learner at a time. */
+async function forceNewCluster(cluster: PlainCluster): Promise<RecoveryTiming> {
+  const alone = await timed('start alone', () => cluster.forceNewCluster());
+  const firstMs = Date.now();
+
+  const second = await timed('second voter', () => cluster.grow());
+  const third = await timed('third voter', () => cluster.grow());
+  return recoveryTimingOf([alone, second, third], Date.now() - firstMs);
 }

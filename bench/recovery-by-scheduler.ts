@@ -1,13 +1,12 @@
-import type { EtcdEndpoint } from '../src/etcd/port.ts';
 import type { RecoveryReport } from '../src/protocol/record/recovery.ts';
 import type { Seat } from '../src/protocol/record/seat.ts';
 import { createKvClient } from '../test/real-etcd/kv-client.ts';
 import { hostsOf } from '../test/recovery/hosts.ts';
 import { clock, GiveUp, until } from '../test/wait.ts';
-import { type Timing, timingOf } from './harness.ts';
+import type { TimedStep } from './harness.ts';
 import type { OurCluster } from './our-cluster.ts';
 import { signalAll } from './signals.ts';
-import { untilHealthy, untilWritten } from './timed-cluster.ts';
+import { type RecoveryTiming, recoveryTimingOf, untilServing } from './timed-cluster.ts';
 
 const RECOVERY_MS_MAX = 20 * 60_000;
 /** Long enough for the leader to send a write, and too short for it to step down. */
@@ -61,7 +60,7 @@ export async function loseMajorityDuringWrite(cluster: OurCluster): Promise<Loss
 export async function recoverByScheduler(
   cluster: OurCluster,
   { lost, revision }: Loss,
-): Promise<Timing & { readonly hasWriteInFlight: boolean }> {
+): Promise<RecoveryTiming & { readonly hasWriteInFlight: boolean }> {
   const { trial } = cluster;
   const before = trial.record().epoch.number;
   const startMs = Date.now();
@@ -72,18 +71,21 @@ export async function recoverByScheduler(
     return record.epoch.number > before && record.seats.length === record.size && record;
   });
   const endpoints = await Promise.all(seats.map((seat) => cluster.endpointOf(seat)));
-  await Promise.all(endpoints.map(untilHealthy));
-  await untilWritten(endpoints[0] as EtcdEndpoint);
-  const endMs = Date.now();
+  const { firstMs, allMs } = await untilServing(endpoints);
   const report = trial.record().recoveries.at(-1);
   const reached = BigInt(report?.result?.file.revision ?? 0);
   if (report === undefined || reached < revision)
     throw new Error(`revision ${reached} was recovered, not ${revision}`);
-  return { ...stepsOf(report, startMs, endMs), hasWriteInFlight: reached > revision };
+  const timing = recoveryTimingOf(stepsOf(report, startMs, allMs), allMs - firstMs);
+  return { ...timing, hasWriteInFlight: reached > revision };
 }
 
 /** Takes the first and the last step from the benchmark's clock, so that the steps add up to the total. */
-function stepsOf({ times, decidedAtMs }: RecoveryReport, startMs: number, endMs: number): Timing {
+function stepsOf(
+  { times, decidedAtMs }: RecoveryReport,
+  startMs: number,
+  endMs: number,
+): readonly TimedStep[] {
   const middle = times.filter(({ step }) => step !== 'detect' && step !== 'start');
   const detectMs = middle.reduce((leftMs, { tookMs }) => leftMs - tookMs, decidedAtMs - startMs);
   const all = [
@@ -91,5 +93,5 @@ function stepsOf({ times, decidedAtMs }: RecoveryReport, startMs: number, endMs:
     ...middle,
     { step: 'start', tookMs: endMs - decidedAtMs },
   ];
-  return timingOf(all.map(({ step, tookMs }) => [step, tookMs / 1000]));
+  return all.map(({ step, tookMs }) => [step, tookMs / 1000]);
 }

@@ -7,6 +7,7 @@ import { createEtcdClient } from '../src/etcd/client.ts';
 import type { EtcdEndpoint } from '../src/etcd/port.ts';
 import { createSystemClock } from '../src/runtime/machine/clock.ts';
 import { createKvClient } from '../test/real-etcd/kv-client.ts';
+import { type TimedStep, type Timing, timingOf } from './harness.ts';
 
 /** The first deployment, or the loss of a follower's etcd, supervisor or agent. */
 export type Scenario = 'deploy' | 'etcd' | 'supervisor' | 'agent';
@@ -15,6 +16,17 @@ export type Scenario = 'deploy' | 'etcd' | 'supervisor' | 'agent';
 export interface TimedCluster extends Record<Scenario, () => Promise<() => Promise<void>>> {
   readonly directory: string;
   close(): Promise<void>;
+}
+
+/** Its `seconds` last until all voters serve. */
+export interface RecoveryTiming extends Timing {
+  readonly firstWriteSeconds: number;
+}
+
+/** When the first member acknowledged a write, and when all had. */
+export interface Serving {
+  readonly firstMs: number;
+  readonly allMs: number;
 }
 
 const POLL_MS = 10;
@@ -53,12 +65,29 @@ export async function untilHealthy(at: string | EtcdEndpoint): Promise<void> {
 }
 
 /** Waits until the member acknowledges a write. */
-export async function untilWritten(endpoint: EtcdEndpoint): Promise<void> {
+async function untilWritten(endpoint: EtcdEndpoint): Promise<void> {
   const client = createKvClient(endpoint, clock);
   await until(async (signal) => {
     await client.put('bench/written', '', signal);
     return true;
   }).finally(client.close);
+}
+
+export async function untilServing(endpoints: readonly EtcdEndpoint[]): Promise<Serving> {
+  const timesMs = await Promise.all(
+    endpoints.map(async (endpoint) => {
+      await untilHealthy(endpoint);
+      await untilWritten(endpoint);
+      return Date.now();
+    }),
+  );
+  return { firstMs: Math.min(...timesMs), allMs: Math.max(...timesMs) };
+}
+
+/** @param afterFirstWriteMs how long the steps went on after the first write */
+export function recoveryTimingOf(steps: readonly TimedStep[], afterFirstWriteMs: number): RecoveryTiming {
+  const timing = timingOf(steps);
+  return { ...timing, firstWriteSeconds: timing.seconds - afterFirstWriteMs / 1000 };
 }
 
 /**

@@ -13,7 +13,7 @@ const FOLLOW_MS = 15_000;
 export const archivingOf =
   (builds: readonly Build[], size: SizeOptions): Benchmark =>
   (repeats, note) =>
-    withData(size, async (data) => {
+    withData(size, note, async (data) => {
       const figures = new Figures(note);
       const backupRow: Comparison = {
         name: `the scheduler, for a backup of ${size.sizeMib} MiB and its test restore`,

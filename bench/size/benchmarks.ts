@@ -15,7 +15,7 @@ import { startTable, usedBy } from './steps.ts';
 export const limitsOf =
   (builds: readonly Build[], size: SizeOptions, memMib = FOR_2_GIB.member.memMib): Benchmark =>
   (_repeats, note) =>
-    withData(size, (data) => {
+    withData(size, note, (data) => {
       const member = { ...FOR_2_GIB.member, memMib };
       const options = [`--initial-snapshot=${data.snapshot}`];
       const shape: Shape = { ...FOR_2_GIB, member, members: 3, spareAgents: 2, cgroups: 'limiting', options };
@@ -48,7 +48,7 @@ const ROWS = {
 export const largestOf =
   (builds: readonly Build[], size: SizeOptions): Benchmark =>
   (_repeats, note) =>
-    withData(size, async (data) => {
+    withData({ ...size, values: 'small' }, note, async (data) => {
       const figures = new Figures(note);
       const backUp = async (cluster: OurCluster): Promise<void> => {
         const { build, containers, program } = cluster;

@@ -25,7 +25,7 @@ const SETTLE_MS = 10_000;
 export const dayOf =
   (builds: readonly Build[], size: SizeOptions, skipped: readonly string[]): Benchmark =>
   (repeats, note) =>
-    withData(size, async (data) => {
+    withData(size, note, async (data) => {
       const script = skipped.includes('jobs') ? QUIET_DAY : ordinaryDay(!skipped.includes('test-restore'));
       const results: BenchResult[] = [];
       for (const isApart of skipped.includes('separate-hosts') ? [false] : [false, true])
@@ -36,7 +36,7 @@ export const dayOf =
 export const badDayOf =
   (builds: readonly Build[], size: SizeOptions): Benchmark =>
   (repeats, note) =>
-    withData(size, (data) =>
+    withData(size, note, (data) =>
       compareUnderLoad({ builds, data, script: BAD_DAY, isApart: false, repeats, note }),
     );
 

@@ -67,7 +67,7 @@ function inPlainEtcd(
   if (build === undefined) throw new Error('there is no build');
 
   return (repeats, note) =>
-    withData(size, (data) =>
+    withData(size, note, (data) =>
       withPlainCluster({ ...FOR_8_GIB, members: 1, cgroups: 'counting' }, async (etcd) => {
         await etcd.restore(data.snapshot);
         await etcd.start();

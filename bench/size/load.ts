@@ -5,22 +5,18 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { buildGoClients } from '../../test/proxy/cluster/go-clients.ts';
 import { clock } from '../../test/wait.ts';
-import { writeFull } from '../backend-data.ts';
-import type { Comparison } from '../harness.ts';
+import type { Comparison, Note } from '../harness.ts';
 import { recordedPuts } from '../recording.ts';
 import { stop } from '../scheduler-process.ts';
+import { cachedStore, keysOf, type StoreShape } from '../stores.ts';
 import type { Containers } from './containers.ts';
 
-/** About the size of a pod. One such key fills a page. */
-const VALUE_BYTES = 3900;
-const KEYS_PER_MIB = 256;
 /** Lets the connections open and the just-in-time compilers finish. */
 export const WARM_UP_MS = 5_000;
 
 export const FAILED: Comparison = { name: 'failed', unit: 'requests', aim: 0, judged: 'value' };
 
-export interface SizeOptions {
-  readonly sizeMib: number;
+export interface SizeOptions extends StoreShape {
   readonly writesPerSecond: number;
 }
 
@@ -44,17 +40,19 @@ export interface Data {
   startLoad(containers: Containers, url: string, ...flags: readonly string[]): Promise<Load>;
 }
 
+/** Unless `values` is given, each is about as large as a pod, so that a list of 500 has 2 MB. */
 export async function withData<T>(
-  { sizeMib, writesPerSecond }: SizeOptions,
+  { sizeMib, writesPerSecond, values = 'large' }: SizeOptions,
+  note: Note,
   use: (data: Data) => Promise<T>,
 ): Promise<T> {
   const program = await buildGoClients(join(import.meta.dirname, 'load.go'));
+  const snapshot = await cachedStore({ sizeMib, values }, note);
+  const keys = keysOf({ sizeMib, values });
   const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-bench-'));
-  const [snapshot, puts] = [join(directory, 'initial.db'), join(directory, 'puts.json')];
-  const keys = sizeMib * KEYS_PER_MIB;
+  const puts = join(directory, 'puts.json');
   const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
   try {
-    await writeFull(snapshot, keys, false, VALUE_BYTES);
     await writeFile(
       puts,
       JSON.stringify(recordedPuts().map(({ key, value }) => ({ key: base64(key), value: base64(value) }))),

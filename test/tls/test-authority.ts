@@ -26,8 +26,12 @@ export interface TestAuthority {
   ): Promise<OrderBody & { readonly kind: 'tls' }>;
 }
 
-/** Creates a CA without a scheduler. @param chain follows each certificate, as that of an operator's CA does */
-export async function createTestAuthority(chain = ''): Promise<TestAuthority> {
+/**
+ * Creates a CA without a scheduler.
+ * @param chain follows each certificate, as that of an operator's CA does
+ * @param addresses those in the members' certificates
+ */
+export async function createTestAuthority(chain = '', addresses = ['127.0.0.1']): Promise<TestAuthority> {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const signer = {
     privateKey,
@@ -41,7 +45,7 @@ export async function createTestAuthority(chain = ''): Promise<TestAuthority> {
     lifetimeMs: number,
   ) => {
     const serial = serialOf(randomUUID());
-    const hosts = use === 'client' ? [] : ['127.0.0.1'];
+    const hosts = use === 'client' ? [] : addresses;
     const request = { authority: authority.id, use, commonName, hosts, publicKey, serial };
     return {
       serial,
