@@ -325,3 +325,31 @@ test('clients that have fallen behind their TLS members get their own bytes, up 
   const areWhole = calls.map(async ({ client, payload }) => (await buffer(client)).equals(payload));
   expect(await Promise.all(areWhole)).toEqual([true, true]);
 });
+
+test('a large response of a TLS member lets a small one pass after a part of it', async (context) => {
+  const sizes: number[] = [];
+  let onWrite = ignore;
+  // These clients take any amount at once, so no full socket gives the other a turn.
+  const call = await tlsWorld(context, (_socket, bytes) => {
+    sizes.push(bytes.length);
+    onWrite();
+    return bytes.length;
+  });
+  const [list, write] = [await call(), await call()];
+  const [large, small] = [Buffer.alloc(2 * 1024 * 1024), Buffer.from('short')];
+  const total = (parts: readonly number[]): number => parts.reduce((sum, size) => sum + size, 0);
+
+  // On a new connection, TCP's small window would interrupt the large response anyway.
+  list.member.write(large);
+  await until('the first response', 30_000, () => total(sizes) === large.length);
+  sizes.length = 0;
+
+  onWrite = () => {
+    if (sizes.length === 1) write.member.write(small);
+  };
+  list.member.write(large);
+  await until('both responses', 30_000, () => total(sizes) === large.length + small.length);
+
+  const before = total(sizes.slice(0, sizes.indexOf(small.length)));
+  expect(before).toBeLessThanOrEqual(256 * 1024);
+});

@@ -22,6 +22,8 @@ const readBuffer = Buffer.allocUnsafeSlow(512 * 1024);
 const spareBuffers: Buffer[] = [];
 const SPARE_BUFFERS_MAX = 16;
 const LARGE_COPY_BYTES = 64 * 1024;
+/** After this much from its member, a link lets the others have a turn. Node.js would read on for 2 MB or more. */
+const TURN_BYTES = 64 * 1024;
 
 export interface LinkPorts {
   readonly clock: Pick<Clock, 'monotonicMs' | 'sleep'>;
@@ -59,6 +61,8 @@ export class Link {
   #hasMemberSpoken = false;
   #isConnected = false;
   #isHeld = false;
+  /** What the member has sent since this link last gave way to the others. */
+  #turnBytes = 0;
   /** When the client was first asked to reconnect. That cannot be taken back. */
   #askedAtMs: number | null = null;
   /** What this link listens to on the client's socket, which may outlive it. */
@@ -282,11 +286,23 @@ export class Link {
     this.#ports.onEnd(this, 'handed-over');
   }
 
-  /** Returns `false` to pause reading from the member until the client has caught up. */
+  /** Returns `false` to pause reading from the member until the client has caught up, or until the link's next turn. */
   #fromMember(bytes: Uint8Array): boolean {
     this.#hasMemberSpoken = true;
     this.#forwarder.fromMember(bytes);
-    return !this.#client.writableNeedDrain;
+
+    const hadTurn = this.#turnBytes < TURN_BYTES;
+    this.#turnBytes += bytes.length;
+    if (this.#turnBytes < TURN_BYTES) return !this.#client.writableNeedDrain;
+
+    // A paused TLS socket still delivers what it has already read.
+    if (hadTurn) setImmediate(() => this.#beginTurn());
+    return false;
+  }
+
+  #beginTurn(): void {
+    this.#turnBytes = 0;
+    if (!this.#client.writableNeedDrain) this.#member.resume();
   }
 
   /** Held requests stay in the socket, so holding needs no queue. */
