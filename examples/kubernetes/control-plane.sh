@@ -170,7 +170,7 @@ END
 
 # kube-apiserver needs etcd while it shuts down, so the proxies stop last.
 stop_all() {
-  for job in "${components[@]}" "${proxies[@]}" $tunnel $keeper; do
+  for job in "${components[@]}" "${proxies[@]}" $tunnel $keeper $hand_over; do
     if kill "$job" 2>/dev/null; then wait "$job" || true; fi
   done
   [ -z "$private_dir" ] || rm -rf -- "$private_dir"
@@ -180,6 +180,7 @@ components=()
 proxies=()
 tunnel=
 keeper=
+hand_over=
 private_dir=
 proxy_dir=proxy
 # A node on this agent hides /dev/shm from its pods.
@@ -194,6 +195,13 @@ if [ -n "${ETCD_MESOS_PROXY_TOKEN_FILE:-}" ]; then
 fi
 trap stop_all EXIT
 trap 'exit 0' TERM INT
+
+# This comes first, because an update may be meant for a control plane that gets no further.
+if [ -n "${KUBE_MARATHON_URL:-}" ] && [ -n "${MARATHON_APP_ID:-}" ] && [ -n "${MESOS_TASK_ID:-}" ]; then
+  keep_running etcd-mesos control-plane hand-over --marathon="$KUBE_MARATHON_URL" --app="$MARATHON_APP_ID" \
+    --task="$MESOS_TASK_ID" --api="https://127.0.0.1:$api_port" &
+  hand_over=$!
+fi
 
 optional_args=()
 if [ -n "$events_name" ]; then

@@ -30,6 +30,7 @@ read -ra proxy_args <<<"${KUBE_PROXY_ARGS:-}"
 identity=/var/lib/kubelet/pki/kubelet-client-current.pem
 route_mark=171
 task_key=mesos.apache.org/task-id
+agent_key=mesos.apache.org/agent-id
 # The source of the empty file systems that cover what pods must not see.
 cover=hidden-from-pods
 # The node's programs reach kube-apiserver at this address, wherever it runs. A restart of the kubelet would do too, but
@@ -552,12 +553,13 @@ follow_service() {
   [ "$count" -le "$(wc -l <<<"$ready")" ] || { find_planes && follow_control_plane; }
 }
 
-# A Node that an earlier task has left keeps its labels when the kubelet registers. The annotation lets the control plane
+# A Node that an earlier task has left keeps its labels when the kubelet registers. The annotations let the control plane
 # delete the Node if this task ends without doing so.
 claim_node() {
-  jq --slurpfile wanted "$state/labels.json" --arg key "$task_key" --arg task "${MESOS_TASK_ID:-}" '.metadata.labels
+  jq --slurpfile wanted "$state/labels.json" --arg key "$task_key" --arg task "${MESOS_TASK_ID:-}" \
+    --arg agent_key "$agent_key" --arg agent "${MESOS_SLAVE_ID:-}" '.metadata.labels
     | with_entries(select(.key | startswith("mesos.apache.org/")) | .value = null)
-    | { metadata: { labels: (. + $wanted[0]), annotations: { ($key): $task } } }' <<<"$node" |
+    | { metadata: { labels: (. + $wanted[0]), annotations: { ($key): $task, ($agent_key): $agent } } }' <<<"$node" |
     ask_api "$server" "$identity" "/api/v1/nodes/$name" --request PATCH --data @- --output /dev/null \
       --header 'Content-Type: application/merge-patch+json'
 }

@@ -1,14 +1,10 @@
 import * as z from 'zod';
-import { hasPort, sumOf } from '../../src/framework/placement/resources.ts';
-import { attachedCluster, describeAgents, findAgents, hostOf } from '../../src/install/keys/agents.ts';
+import { hasPort } from '../../src/framework/placement/resources.ts';
+import { attachedCluster, describeAgents, hostOf, namedAgents } from '../../src/install/keys/agents.ts';
 import type { Resource } from '../../src/mesos/wire.ts';
+import { freeRoomOf, type Size, unreserved } from '../../src/runtime/kubernetes/free-room.ts';
 
 /* What the agents of the attached cluster have left for Marathon. */
-
-export interface Size {
-  readonly cpus: number;
-  readonly mem: number;
-}
 
 export interface Room extends Size {
   readonly host: string;
@@ -28,32 +24,31 @@ const usageSchema = z.object({
   used_resources_full: resourcesSchema,
 });
 
-/** Lists the agents that get keys. One that DC/OS does not describe is taken to have room for everything. */
+/** Lists the agents that get keys. No room is assumed that DC/OS does not show. */
 export async function readSiteRoom(): Promise<SiteRoom> {
   const cluster = await attachedCluster();
-  const chosen = (await findAgents(cluster)).map(hostOf);
-  const described = cluster === null ? [] : await describeAgents(cluster);
+  if (cluster === null) throw new Error('dcos is attached to no cluster');
 
-  const listed = described.filter(({ hostname }) => chosen.includes(hostname));
-  if (listed.length === 0) return { agents: chosen.map(unlimited), areListed: false };
-  return { agents: listed.map((agent) => roomOf(agent.hostname, agent)), areListed: true };
+  const described = await describeAgents(cluster);
+  if (described.length === 0) throw new Error('DC/OS lists no private agent');
+
+  const named = namedAgents()?.map(hostOf);
+  const listed = described.filter(({ hostname }) => named?.includes(hostname) ?? true);
+  const agents = (listed.length > 0 ? listed : described).map((agent) => roomOf(agent.hostname, agent));
+  return { agents, areListed: listed.length > 0 };
 }
-
-const unlimited = (host: string): Room => ({ host, cpus: Infinity, mem: Infinity, hasPort: () => true });
 
 function roomOf(host: string, agent: unknown): Room {
   const { data } = usageSchema.safeParse(agent);
-  if (data === undefined) return unlimited(host);
+  if (data === undefined) return { host, cpus: 0, mem: 0, hasPort: () => false };
 
-  const total = data.unreserved_resources_full;
-  const used = data.used_resources_full.filter(({ reservations = [] }) => reservations.length === 0);
+  const [total, used] = [data.unreserved_resources_full, unreserved(data.used_resources_full)];
   const isAmong = (resources: readonly Resource[], port: number): boolean =>
     resources.some(({ name, ranges }) => name === 'ports' && hasPort(ranges?.range ?? [], port));
 
   return {
+    ...freeRoomOf(total, used),
     host,
-    cpus: sumOf(total, 'cpus') - sumOf(used, 'cpus'),
-    mem: sumOf(total, 'mem') - sumOf(used, 'mem'),
     hasPort: (port) => isAmong(total, port) && !isAmong(used, port),
   };
 }

@@ -1,11 +1,13 @@
-import { atLeast } from '../../src/framework/placement/resources.ts';
-import type { Room, Size } from './agent-room.ts';
+import { fits, type Size } from '../../src/runtime/kubernetes/free-room.ts';
+import type { Room } from './agent-room.ts';
 
 /* Where the control planes of a new Kubernetes run, how many there are, and at which ports. */
 
 /** Both Mesos and DC/OS offer their ports by default, and a node uses none of them. */
 const PORT_PREFIXES = Array.from({ length: 56 }, (_, at) => 3144 + at);
 const PORTS_EACH = 8;
+/** One for the node, and one for its successor. */
+const NODE_PLACES = 2;
 
 export interface Demand {
   readonly plane: Size;
@@ -25,24 +27,33 @@ export interface Layout {
   readonly hasTwo: boolean;
   /** `null` if the hosts have no ports in common. */
   readonly portPrefix: number | null;
+  /** The first task that may find no agent. */
+  readonly unplaced: 'plane' | 'node' | 'successor' | null;
 }
 
-/** @param site is empty if the agents are not known. An etcd of three members needs three, so two are assumed to fit. */
 export function layOut(site: readonly Room[], demand: Demand): Layout {
   const agents = demand.etcd.reduce((left, { size, count }) => place(left, size, count), site);
   const chosen = demand.choosesHosts ? chooseHosts(agents, demand.plane) : [];
   const places = (chosen.length > 0 ? chosen : agents).filter((agent) => fits(agent, demand.plane));
 
-  // Marathon places the control planes first, and the second must not take the node's last place.
-  const crowdsNodeOut = hasNodeRoom(agents, places, 1, demand) && !hasNodeRoom(agents, places, 2, demand);
+  // Without a second control plane, a dead host costs minutes. Without a successor, no pod runs until the host is back.
+  const nodePlaces = countNodePlaces(agents, places, 1, demand);
+  const crowdsNodeOut = countNodePlaces(agents, places, 2, demand) < nodePlaces;
   const isFree = (prefix: number): boolean =>
     !demand.takenPrefixes.includes(prefix) && places.every(({ hasPort }) => portsOf(prefix).every(hasPort));
 
   return {
     hosts: chosen.map(({ host }) => host),
-    hasTwo: site.length === 0 || (places.length >= 2 && !crowdsNodeOut),
+    hasTwo: places.length >= 2 && !crowdsNodeOut,
     portPrefix: PORT_PREFIXES.find(isFree) ?? null,
+    unplaced: unplacedOf(places.length, nodePlaces),
   };
+}
+
+function unplacedOf(planePlaces: number, nodePlaces: number): Layout['unplaced'] {
+  if (planePlaces === 0) return 'plane';
+  if (nodePlaces === 0) return 'node';
+  return nodePlaces < NODE_PLACES ? 'successor' : null;
 }
 
 /** The other agents are left to the nodes. The first of the list are preferred, as for the scheduler. */
@@ -53,25 +64,25 @@ function chooseHosts(agents: readonly Room[], plane: Size): readonly Room[] {
   return roomyFirst.slice(0, agents.length <= 4 ? 2 : 3);
 }
 
-function hasNodeRoom(
+/** Marathon places the control planes first, and may take the agents where they hurt most. */
+function countNodePlaces(
   agents: readonly Room[],
   places: readonly Room[],
   planes: number,
   demand: Demand,
-): boolean {
+): number {
   const { node, plane } = demand;
-  if (node === null) return true;
+  if (node === null) return NODE_PLACES;
 
   const roomy = agents.filter((agent) => fits(agent, node));
-  return roomy.length > planes || roomy.some((one) => !places.includes(one) || fits(minus(one, plane), node));
+  const contested = roomy.filter((agent) => places.includes(agent) && !fits(minus(agent, plane), node));
+  return Math.min(roomy.length - Math.min(planes, contested.length), NODE_PLACES);
 }
 
 function place(agents: readonly Room[], size: Size, count: number): readonly Room[] {
   const taken = agents.filter((agent) => fits(agent, size)).slice(0, count);
   return agents.map((agent) => (taken.includes(agent) ? minus(agent, size) : agent));
 }
-
-const fits = (room: Size, { cpus, mem }: Size): boolean => atLeast(room.cpus, cpus) && atLeast(room.mem, mem);
 
 const minus = (room: Room, { cpus, mem }: Size): Room => ({
   ...room,

@@ -40,7 +40,7 @@ export function costOfOnePlane(options: JsonObject): string | null {
 
   return (
     'Kubernetes has one control plane, so a dead agent means over five minutes without an API. ' +
-    'Once there is room for a second beside the node, set kubernetes.instances to 2, and kubernetes.port-prefix.'
+    'To add one, see "Several control planes" in docs/kubernetes.md.'
   );
 }
 

@@ -4,8 +4,9 @@ import { settingsOf } from '../../src/install/start/changes.ts';
 import { DEFAULT_CLUSTER_SIZE } from '../../src/protocol/identifiers.ts';
 import type { JsonObject } from '../../src/runtime/dcos/package-template.ts';
 import { DEFINITION_VARIABLE } from '../../src/runtime/kubernetes/first-node-app.ts';
-import { readSiteRoom, type SiteRoom, type Size } from './agent-room.ts';
-import { type Demand, layOut } from './control-plane-layout.ts';
+import type { Size } from '../../src/runtime/kubernetes/free-room.ts';
+import { readSiteRoom } from './agent-room.ts';
+import { type Demand, type Layout, layOut } from './control-plane-layout.ts';
 import { renderKubernetes } from './kubernetes-app.ts';
 import { render } from './render.ts';
 import type { Site } from './site.ts';
@@ -25,22 +26,43 @@ export interface NewKubernetes {
 
 /** Returns options of the section `kubernetes`. */
 export async function fitToSite(site: Site, kubernetes: NewKubernetes): Promise<JsonObject> {
-  const { agents, areListed } = await readSiteRoom().catch((error: unknown): SiteRoom => {
-    const keys = kubernetes.choosesHosts ? ', and every agent gets their keys' : '';
-    process.stderr.write(
-      `warning: two control planes are assumed to fit${keys}, because ${describeError(error)}\n`,
-    );
-    return { agents: [], areListed: false };
-  });
+  // Otherwise a further Kubernetes would get those of the first, which are the package's defaults.
+  const single = kubernetes.others.length > 0 ? { instances: '', 'port-prefix': '' } : {};
 
-  const { hosts, hasTwo, portPrefix } = layOut(agents, demandOf(site, kubernetes, areListed));
+  const room = await readSiteRoom().catch((error: unknown) => {
+    const keys = kubernetes.choosesHosts ? ', and every agent gets its keys' : '';
+    warn(`Kubernetes gets one control plane${keys}, because ${describeError(error)}`);
+  });
+  if (room === undefined) return single;
+
+  const demand = demandOf(site, kubernetes, room.areListed);
+  const { hosts, hasTwo, portPrefix, unplaced } = layOut(room.agents, demand);
+  if (unplaced !== null) warn(explainUnplaced(unplaced, demand));
+
   return {
     ...(hosts.length > 0 && { 'hostname-pattern': patternOf(hosts) }),
-    // Otherwise a further Kubernetes would get those of the first, which are the package's defaults.
-    ...(kubernetes.others.length > 0 && { instances: '', 'port-prefix': '' }),
-    ...(hasTwo && { instances: 2 }),
+    ...single,
+    ...(hasTwo && { instances: 2, 'hand-over': true }),
     ...(hasTwo && portPrefix !== null && { 'port-prefix': portPrefix }),
   };
+}
+
+function explainUnplaced(unplaced: NonNullable<Layout['unplaced']>, { plane, node }: Demand): string {
+  const [section, size] = unplaced === 'plane' || node === null ? ['kubernetes', plane] : ['node', node];
+  const outcome = {
+    plane: 'the control plane, so Kubernetes will not start',
+    node: 'the node, so pods may stay Pending',
+    successor: 'the node’s successor, so pods may have to wait for a dead host',
+  }[unplaced];
+
+  return (
+    `no agent is sure to have ${size.cpus} CPUs and ${size.mem} MiB left for ${outcome}. ` +
+    `Add an agent, or lower ${section}.cpus and ${section}.mem.`
+  );
+}
+
+function warn(message: string): void {
+  process.stderr.write(`warning: ${message}\n`);
 }
 
 function demandOf(site: Site, kubernetes: NewKubernetes, areListed: boolean): Demand {

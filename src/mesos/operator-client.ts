@@ -22,6 +22,8 @@ import {
   type OperatorAgents,
   type OperatorFrameworks,
   type OperatorTasks,
+  type Registry,
+  registryShape,
   rolesShape,
   taskStatesShape,
   tasksShape,
@@ -43,6 +45,8 @@ export interface OperatorClient {
   getTasks(signal: AbortSignal): Promise<OperatorTasks>;
   /** Uses `GET /tasks`, which can select by ID. The list is empty if the master has forgotten the task, or hides it. */
   getTaskStates(taskId: string, signal: AbortSignal): Promise<readonly string[]>;
+  /** Returns the IDs of the agents that are marked gone. Only the registry has them, and a failover keeps it. */
+  getGoneAgents(signal: AbortSignal): Promise<readonly string[]>;
   /** Uses `GET /roles` because `/api/v1` does not report quota consumption. */
   getRoles(signal: AbortSignal): Promise<readonly MasterRole[]>;
   getMaster(signal: AbortSignal): Promise<MasterInfo>;
@@ -115,6 +119,13 @@ export function createOperatorClient(options: OperatorClientOptions): OperatorCl
         signal,
       );
       return tasks.filter(({ id }) => id === taskId).map(({ state }) => state);
+    },
+    getGoneAgents: async (signal) => {
+      // A standby shows an empty registry, and does not redirect.
+      await get('GET_MASTER', masterShape, signal);
+
+      const { gone } = await getPage<Registry>('/registrar(1)/registry', registryShape, signal);
+      return gone?.slaves.map(({ id }) => id.value) ?? [];
     },
     getRoles: async (signal) => (await getPage<{ roles: MasterRole[] }>('/roles', rolesShape, signal)).roles,
     getMaster: async (signal) =>

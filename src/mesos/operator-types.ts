@@ -137,6 +137,13 @@ export const taskStatesShape = record({
   lists: { tasks: listOf(record({ required: { id: text, state: text } })) },
 });
 
+export interface Registry {
+  readonly gone?: { readonly slaves: readonly { readonly id: Value }[] };
+}
+export const registryShape = record({
+  optional: { gone: record({ lists: { slaves: listOf(record({ required: { id: valueShape } })) } }) },
+});
+
 /** Omits amounts that are not finite. */
 const amounts = (value: unknown): unknown =>
   isRecord(value)

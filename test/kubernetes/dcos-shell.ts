@@ -159,6 +159,7 @@ function answerOf(
 ): (path: string) => object | null {
   return (path) => {
     const [ofEtcd, ofKubernetes] = [marathon.answer(path), kubernetes.answer(path)];
+    if (path === '/v2/deployments') return [ofEtcd, ofKubernetes].flat();
     if (!/^\/v2\/apps(\?|$)/.test(path)) return ofEtcd ?? ofKubernetes;
     return { apps: [ofEtcd, ofKubernetes].flatMap((list) => Object(list).apps) };
   };

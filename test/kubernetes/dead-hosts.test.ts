@@ -24,7 +24,8 @@ test('after the three commands, each host in turn loses power', {
   skipUnless(context, !lacksZooKeeper(), 'ZooKeeper');
   if (!isInPrivateMachine) return await runInPrivateMachine(context);
 
-  const shell = await openDcosShell(context, 'open', FIVE_HOSTS);
+  const planeHosts = [...FIVE_HOSTS.planeHosts];
+  const shell = await openDcosShell(context, 'open', { ...FIVE_HOSTS, planeHosts });
   await typeThreeCommands(shell);
   await createWorkloads(shell);
   await awaitWhole(shell);
@@ -40,6 +41,7 @@ test('after the three commands, each host in turn loses power', {
   expect(await listPods(shell)).toBe(pods);
   expect(await shell.type('dcos kubectl get nodes --output=name')).toBe('node/node-2\n');
 
+  await updateInPlace(shell, planeHosts);
   await rebootNode(shell, 'node-2', 'node-1');
   await loseNode(shell, 'node-2', 'node-1');
 });
@@ -110,6 +112,16 @@ async function loseHost(shell: DcosShell, host: string): Promise<void> {
 
   await boot();
   await awaitWhole(shell);
+}
+
+/** No third agent has room, so each control plane must give its ports up. */
+async function updateInPlace(shell: DcosShell, planeHosts: string[]): Promise<void> {
+  const old = shell.kubernetes.running('kubernetes');
+  planeHosts.splice(0, Infinity, ...old.map(({ host }) => host));
+
+  shell.kubernetes.restart('kubernetes');
+  await awaitWhole(shell);
+  expect(shell.kubernetes.running('kubernetes').filter((task) => old.includes(task))).toEqual([]);
 }
 
 /** The bare pod shows that nothing was replaced. */

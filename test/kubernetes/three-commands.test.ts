@@ -55,6 +55,10 @@ test('three commands give a closed, backed-up etcd and a running pod on open sou
     return health.state === 'healthy' && members.some(({ hostname }) => hostname === 'later');
   });
   await expectOwnUser(shell, [LATER_AGENT]);
+
+  expect(await type('dcos etcd uninstall --destroy-data')).toContain(
+    `remove-keys --config ${shell.home}/etcd`,
+  );
 });
 
 /** The operator is not root, has no mount, and has a copy of the configuration directory. */

@@ -17,6 +17,7 @@ import { quote } from '../../src/base/shell-quote.ts';
 import { deliverKeys } from '../../src/install/keys/deliver.ts';
 import { readKeySets } from '../../src/install/keys/key-sets.ts';
 import type { JsonObject } from '../../src/runtime/dcos/package-template.ts';
+import { startAdminRouter } from '../cli/admin-router.ts';
 import { lacks } from '../needs.ts';
 import { temporaryDirectory } from '../proxy/proxy-process.ts';
 import { writeScript } from '../runtime/artifact/fake-parts.ts';
@@ -100,6 +101,28 @@ async function attach(context: TestContext, variant: 'open' | 'enterprise', hasP
   };
   const read = (name: string): string => readFileSync(at(name), 'utf8').trim();
   return { at, run, read };
+}
+
+/** Lets DC/OS show large and empty agents. */
+async function listAgents(context: TestContext, ...hosts: readonly string[]): Promise<void> {
+  const resources = [
+    { name: 'cpus', type: 'SCALAR', scalar: { value: 16 } },
+    { name: 'mem', type: 'SCALAR', scalar: { value: 65_536 } },
+    { name: 'ports', type: 'RANGES', ranges: { range: [{ begin: 1025, end: 32_000 }] } },
+  ];
+  const usage = { unreserved_resources_full: resources, used_resources_full: [] };
+  const slaves = hosts.map((hostname) => ({ hostname, ...usage }));
+
+  const master = createServer((_request, response) => response.end(JSON.stringify({ slaves })));
+  await once(master.listen(0, '127.0.0.1'), 'listening');
+  context.onTestFinished(() => void master.close());
+
+  const masterUrl = `http://127.0.0.1:${(master.address() as AddressInfo).port}`;
+  const router = await startAdminRouter('etcd', () => 404, undefined, undefined, masterUrl);
+  context.onTestFinished(router.close);
+
+  vi.stubEnv('AGENTS', hosts.join(' '));
+  for (const [name, value] of Object.entries(router.environment)) vi.stubEnv(name, value);
 }
 
 describe.skipIf(lacks('openssl'))('--publish --kubernetes', () => {
@@ -232,11 +255,15 @@ describe.skipIf(lacks('openssl'))('--publish --kubernetes', () => {
   test('a new Kubernetes gets two control planes, each further one other ports, and an older one stays as it is', async (context) => {
     const { at, run, read } = await attach(context, 'open');
     const appIn = (folder: string) => renderKubernetes(JSON.parse(read(`${folder}/kubernetes.json`)));
-    vi.stubEnv('AGENTS', 'a b');
+    await listAgents(context, 'a', 'b');
 
     expect(await run()).not.toContain('one control plane');
     await run(at('blue'), 'blue');
-    expect(appIn('secrets')).toMatchObject({ instances: 2, requirePorts: true });
+    expect(appIn('secrets')).toMatchObject({
+      instances: 2,
+      requirePorts: true,
+      upgradeStrategy: { minimumHealthCapacity: 1 },
+    });
     expect([appIn('secrets'), appIn('blue')].map((app) => app.portDefinitions[0]?.port)).toEqual([
       31_440, 31_450,
     ]);
@@ -246,9 +273,16 @@ describe.skipIf(lacks('openssl'))('--publish --kubernetes', () => {
     expect(appIn('secrets').instances).toBe(1);
   });
 
+  test('a Kubernetes gets one control plane if nothing says how much room the agents have', async (context) => {
+    const { run } = await attach(context, 'open');
+    vi.stubEnv('AGENTS', 'a b');
+
+    expect(await run()).toContain('one control plane');
+  });
+
   test('on one agent, a Kubernetes gets one control plane, whatever the first has, and the install says so', async (context) => {
     const { at, run, read } = await attach(context, 'open');
-    vi.stubEnv('AGENTS', 'a b');
+    await listAgents(context, 'a', 'b');
     await run();
 
     vi.stubEnv('AGENTS', 'a');

@@ -17,11 +17,12 @@ const siteOf = (cpus: readonly number[]): readonly Room[] =>
   cpus.map((count, at) => ({ host: `h${at + 1}`, cpus: count, mem: 16_384, hasPort: () => true }));
 
 test.for([
-  ['is not known', [], true, []],
   ['has one agent', [16], false, []],
   ['has two large agents', [8, 8], true, []],
   ['has two agents, and the node needs one', [4, 4], false, []],
-  ['has three agents', [4, 4, 4], true, ['h1', 'h2']],
+  ['has three agents, and the node’s successor needs one', [4, 4, 4], false, ['h1', 'h2']],
+  ['has three large agents', [8, 8, 8], true, ['h1', 'h2']],
+  ['has four agents', [4, 4, 4, 4], true, ['h1', 'h2']],
   ['has five agents', [4, 4, 4, 4, 4], true, ['h1', 'h2', 'h3']],
   ['has room on its last agents only', [2, 2, 2, 2, 2, 2, 2], true, ['h4', 'h5', 'h6']],
   ['has room on one agent only', [2, 2, 8], false, ['h3', 'h1']],
@@ -29,9 +30,18 @@ test.for([
   expect(layOut(siteOf(cpus), DEMAND)).toMatchObject({ hasTwo, hosts });
 });
 
+test.for([
+  [[2, 2, 2], 'plane'],
+  [[2, 2, 4], 'node'],
+  [[4, 4], 'successor'],
+  [[4, 4, 4], null],
+] as const)('agents with %j CPUs lack room for: %s', ([cpus, unplaced]) => {
+  expect(layOut(siteOf(cpus), DEMAND).unplaced).toBe(unplaced);
+});
+
 test('the ports are free on every host of a control plane, and no other Kubernetes has them', () => {
   const busy = (isFree: (port: number) => boolean): readonly Room[] =>
-    siteOf([4, 4, 4]).map((room, at) => (at === 1 ? { ...room, hasPort: isFree } : room));
+    siteOf([8, 8, 8]).map((room, at) => (at === 1 ? { ...room, hasPort: isFree } : room));
 
   expect(layOut(siteOf([4, 4, 4]), DEMAND).portPrefix).toBe(3144);
   expect(

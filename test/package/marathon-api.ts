@@ -11,13 +11,17 @@ import type { App, MarathonApps } from './marathon.ts';
  */
 export async function serveMarathon<A extends App>(
   context: TestContext,
-  apps: Pick<MarathonApps<A, unknown>, 'put' | 'remove' | 'answer'>,
+  apps: Pick<MarathonApps<A, unknown>, 'put' | 'remove' | 'kill' | 'answer'>,
   adapt: (app: A) => A = (app) => app,
 ): Promise<number> {
   const sent = new Map<string, string>();
   const answer = (method: string, url: string, body: string): object | null => {
     const [, id = '', query] = /^\/v2\/apps(\/[^?]*)\??(.*)$/.exec(url) ?? [];
     if (method === 'GET') return apps.answer(url);
+
+    const [, owner, taskId] = /^(.+)\/tasks\/(.+)$/.exec(id) ?? [];
+    if (method === 'DELETE' && owner && taskId)
+      return apps.kill(owner, decodeURIComponent(taskId)) ? {} : null;
 
     const exists = apps.answer(`/v2/apps${id}`) !== null;
     if (method === 'PUT' && query === 'force=true&partialUpdate=false') {

@@ -14,6 +14,8 @@ import { clock, GiveUp, runUntilStopped, until } from '../wait.ts';
 
 const TICK_MS = 200;
 const DEPLOYMENT_MS_MAX = 240_000;
+/** The ends that Marathon does not store as the app's last failure. */
+const UNRECORDED = ['TASK_KILLED', 'TASK_FINISHED', 'TASK_UNREACHABLE'];
 
 export interface App {
   readonly id: string;
@@ -53,12 +55,14 @@ export interface MarathonApps<A, T> {
   restart(id: string): void;
   /** Adds instances, and restarts none. */
   scaleUp(id: string, instances: number): void;
+  /** Asks for a task's end. Returns whether the app has it. */
+  kill(id: string, taskId: string): boolean;
   /** Waits until only healthy tasks of the newest version are left. */
   deployed(id: string): Promise<readonly [T, ...T[]]>;
   running(id: string): readonly T[];
   /** Ends the app's tasks. What they have launched in Mesos, and what they have stored, remains. */
   remove(id: string): Promise<void>;
-  /** The answer to `GET /v2/apps[?label=NAME]`, `GET /v2/apps/ID` or `GET /v2/apps/ID/tasks`, or `null` for a 404. */
+  /** The answer to a GET of `/v2/apps[?label=NAME]`, `/v2/apps/ID[/tasks]` or `/v2/deployments`, or `null` for a 404. */
   readonly answer: (path: string) => object | null;
 }
 
@@ -70,6 +74,8 @@ interface Instance<T> {
   host: string | null;
   task: T | null;
   startedAt?: string;
+  endState?: string;
+  lastHost?: string;
   /** A task inherits this from the one that has crashed. */
   isAlive: boolean;
   hasPassed: boolean;
@@ -80,6 +86,7 @@ class KeptApp<A extends App, T extends Task> {
   app: A;
   instances: Instance<T>[] = [];
   lastTaskFailure: object | undefined;
+  lastEnd: object | undefined;
   failures = 0;
   #version = '';
   #changedAt = '';
@@ -105,6 +112,16 @@ class KeptApp<A extends App, T extends Task> {
   isDeployed(): boolean {
     const isDone = ({ version, hasPassed }: Instance<T>): boolean => version === this.#version && hasPassed;
     return this.instances.length === this.app.instances && this.instances.every(isDone);
+  }
+
+  isRestarting(): boolean {
+    return this.instances.some(({ version }) => version !== this.#version);
+  }
+
+  kill(taskId: string): boolean {
+    const instance = this.instances.find((one) => this.#idOf(one) === taskId);
+    void instance?.task?.kill();
+    return instance !== undefined;
   }
 
   step(): void {
@@ -146,7 +163,7 @@ class KeptApp<A extends App, T extends Task> {
 
   async #run(instance: Instance<T>, host: string): Promise<void> {
     const { app } = this;
-    Object.assign(instance, { host, starts: instance.starts + 1 });
+    Object.assign(instance, { host, lastHost: host, starts: instance.starts + 1 });
     const { state, message } = await this.#agents.launch(app, host, this.#idOf(instance)).then(
       (task) => {
         Object.assign(instance, { task, startedAt: new Date().toISOString() });
@@ -155,9 +172,10 @@ class KeptApp<A extends App, T extends Task> {
       },
       (error: unknown) => ({ state: 'TASK_FAILED', message: describeError(error) }),
     );
-    Object.assign(instance, { host: null, task: null, hasPassed: false });
+    Object.assign(instance, { host: null, task: null, hasPassed: false, endState: state });
     if (instance.version !== this.#version) return;
-    this.lastTaskFailure = { taskId: this.#idOf(instance), version: instance.version, host, state, message };
+    this.lastEnd = { taskId: this.#idOf(instance), version: instance.version, host, state, message };
+    if (!UNRECORDED.includes(state)) this.lastTaskFailure = this.lastEnd;
     this.#launchAtMs = clock.monotonicMs() + 1000 * 1.15 ** this.failures;
     this.failures += 1;
   }
@@ -181,8 +199,8 @@ class KeptApp<A extends App, T extends Task> {
       .filter(({ starts }) => starts > 0)
       .map((one) => ({
         id: this.#idOf(one),
-        host: one.task?.host ?? one.host ?? '',
-        state: one.host === null ? 'TASK_FAILED' : 'TASK_STAGING',
+        host: one.task?.host ?? one.host ?? one.lastHost,
+        state: one.host === null ? one.endState : 'TASK_STAGING',
         ...(one.task && { state: 'TASK_RUNNING', ports: one.task.ports, startedAt: one.startedAt }),
         version: one.version,
         healthCheckResults: one.isAlive ? [{ alive: true }] : [],
@@ -244,6 +262,7 @@ export function keepApps<A extends App, T extends Task>(
       kept.update(app);
     },
     restart: (id) => apps.get(absolute(id))?.restart(),
+    kill: (id, taskId) => apps.get(absolute(id))?.kill(taskId) ?? false,
     scaleUp: (id, instances) => {
       const kept = apps.get(absolute(id));
       if (kept) kept.app = { ...kept.app, instances };
@@ -253,7 +272,7 @@ export function keepApps<A extends App, T extends Task>(
       const before = kept?.failures;
       return await until(`the deployment of ${id}`, DEPLOYMENT_MS_MAX, () => {
         // A restart must not hide a crash from the test.
-        if (kept?.failures !== before) throw new GiveUp(JSON.stringify(kept?.lastTaskFailure));
+        if (kept?.failures !== before) throw new GiveUp(JSON.stringify(kept?.lastEnd));
         const [first, ...others] = running(id);
         return kept?.isDeployed() && first && ([first, ...others] as const);
       });
@@ -269,6 +288,11 @@ export function keepApps<A extends App, T extends Task>(
       });
     },
     answer: (path) => {
+      if (path === '/v2/deployments') {
+        const restarting = [...apps].filter(([, kept]) => kept.isRestarting());
+        return restarting.map(([app]) => ({ currentActions: [{ action: 'RestartApplication', app }] }));
+      }
+
       const [isList, label] = /^\/v2\/apps(?:\?label=(\w+))?$/.exec(path) ?? [];
       if (isList) {
         const listed = [...apps.values()].filter(({ app }) => !label || label in (app.labels ?? {}));

@@ -27,7 +27,8 @@ if [ -n "$kubeconfig" ] && [ ! -f "$kubeconfig" ]; then
 fi
 
 server= name=kubernetes
-[ -n "$has_server" ] || server=$("$lib/seccomp-shim" "$lib/node" "$lib/node" "$lib/kubectl-server.mjs" "$lib/kubectl" </dev/null)
+[ -n "$has_server" ] ||
+  server=$("$lib/seccomp-shim" "$lib/node" "$lib/node" "$lib/kubectl-server.mjs" "$lib/kubectl" "$@" </dev/null)
 # The certificate cannot name every agent, but it always has the name `kubernetes`. Our flags go before the user's first
 # flag: a plugin's name must come before them, and a `--` after them.
 for word; do

@@ -109,7 +109,9 @@ async function afterUninstall(frameworkName: string): Promise<readonly string[]>
 
 async function keysAdvice(): Promise<string> {
   const { platformOf } = await import('../../install/setup/platform-name.ts');
-  const { directory } = knownCircumstances();
+  // The scheduler has accepted this token, so the directory is its own, however it was reached.
+  const { location, sourceOf } = knownCircumstances();
+  const directory = sourceOf?.('tokenFile') === 'config' ? location?.config : undefined;
   const platform = directory === undefined ? null : platformOf(directory);
 
   if (platform === 'systemd')

@@ -32,10 +32,12 @@ export async function attachedCluster(): Promise<DcosCluster | null> {
   );
 }
 
+export const namedAgents = (): readonly string[] | null => process.env['AGENTS']?.match(/\S+/g) ?? null;
+
 /** Returns the agents in the variable AGENTS, or else those that DC/OS lists. */
 export async function findAgents(cluster: DcosCluster | null): Promise<readonly string[]> {
-  const named = process.env['AGENTS']?.match(/\S+/g);
-  if (named != null) return named;
+  const named = namedAgents();
+  if (named !== null) return named;
   return cluster === null ? [] : await listAgents(cluster);
 }
 

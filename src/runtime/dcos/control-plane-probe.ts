@@ -48,6 +48,10 @@ export async function chooseControlPlane(
   return chosen;
 }
 
+export async function isReadyAt(url: string): Promise<boolean> {
+  return (await probeDirectly(url, AbortSignal.timeout(SEARCH_MS_MAX)))?.isReady ?? false;
+}
+
 /** Sends no credentials. The handshake shows that the server has the key of its certificate. */
 function probeDirectly(url: string, signal: AbortSignal): Promise<Reply | null> {
   return new Promise((resolve) => {

@@ -8,6 +8,8 @@ export interface KubectlCall {
   readonly app: string;
   /** The path of the real kubectl. */
   readonly kubectl: string;
+  /** The user's arguments. */
+  readonly words: readonly string[];
   readonly clock: Clock;
   readonly warn: (notice: string) => void;
 }

@@ -128,7 +128,15 @@ async function warnOfRisks(sighting: Sighting, call: KubectlCall): Promise<void>
   const unreachable = nodes === null ? [] : await findUnreachable(call, plane.url, nodes);
   const lacksNode = state === 'starting' || state === 'without-node';
   if (lacksNode && mayAskMarathon(sighting)) await warnOfMissingNode(call, unreachable);
-  if (unreachable.length > 0) call.warn(explainUnreachable(unreachable));
+
+  const left = unreachable.filter((name) => !isDeletedBy(call.words, name));
+  if (left.length > 0) call.warn(explainUnreachable(left));
+}
+
+function isDeletedBy(words: readonly string[], node: string): boolean {
+  const parts = words.flatMap((word) => word.split('/'));
+
+  return parts.includes('delete') && parts.some((part) => /^no(des?)?$/.test(part)) && parts.includes(node);
 }
 
 async function warnOfMissingNode(

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
 import { MINUTE_MS } from '../../base/duration.ts';
+import { conditionsSchema, readinessOf } from '../kubernetes/node-readiness.ts';
 import { recall, remember } from './kubectl-cache.ts';
 import { getRaw, type KubectlCall } from './kubectl-call.ts';
 
@@ -25,9 +26,7 @@ const OUT_OF_SERVICE = 'node.kubernetes.io/out-of-service';
 const nodeSchema = z.object({
   metadata: z.object({ name: z.string() }),
   spec: z.object({ taints: z.array(z.object({ key: z.string() })).optional() }).optional(),
-  status: z.object({
-    conditions: z.array(z.object({ type: z.string(), status: z.string() })).default([]),
-  }),
+  status: z.object({ conditions: conditionsSchema }),
 });
 const listSchema = z.object({
   metadata: z.object({ continue: z.string().optional() }),
@@ -40,17 +39,13 @@ export function parseNodes(text: string): Nodes | null {
   if (list === undefined) return null;
 
   const unreachable = list.items
-    .filter((node) => readinessOf(node) === 'Unknown')
+    .filter(({ status }) => readinessOf(status.conditions) === 'Unknown')
     .filter(({ spec }) => !spec?.taints?.some(({ key }) => key === OUT_OF_SERVICE));
   return {
-    hasReady: list.items.some((node) => readinessOf(node) === 'True'),
+    hasReady: list.items.some(({ status }) => readinessOf(status.conditions) === 'True'),
     unreachable: unreachable.map(({ metadata }) => metadata.name),
     hasMore: Boolean(list.metadata.continue),
   };
-}
-
-function readinessOf({ status }: z.infer<typeof nodeSchema>): string | undefined {
-  return status.conditions.find(({ type }) => type === 'Ready')?.status;
 }
 
 /** The API cannot select by readiness, so the rest of a large cluster is read only now and then. */

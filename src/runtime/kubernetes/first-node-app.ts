@@ -33,6 +33,8 @@ const searchSchema = z.object({
   definition: z.string(),
   /** How many of the wishes for the node's place have been given up. */
   concessions: z.int().nonnegative(),
+  /** The only host that the app admits, because pods wait there for the node. */
+  home: z.string().optional(),
   /** The agents that could not run the node. One that is not avoided gets another try. */
   refusals: z.array(
     z.object({ host: z.string(), taskId: z.string(), code: z.int(), isAvoided: z.boolean() }),
@@ -50,6 +52,7 @@ export const shownAppSchema = z.object({
     env: z.record(z.string(), z.unknown()).default({}),
     labels: z.record(z.string(), z.string()).default({}),
     constraints: z.array(z.array(z.string())).default([]),
+    upgradeStrategy: z.object({ minimumHealthCapacity: z.number() }).nullish(),
     tasks: z.array(
       tasksSchema.shape.tasks.element.extend({
         healthCheckResults: z.array(z.object({ alive: z.boolean() }).nullable()).default([]),

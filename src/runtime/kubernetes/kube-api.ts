@@ -2,23 +2,17 @@ import { readFile } from 'node:fs/promises';
 import { Agent } from 'node:https';
 import path from 'node:path';
 import * as z from 'zod';
-import { jsonOf, readBody } from '../../base/body.ts';
-import { CodedError } from '../../base/errors.ts';
-import type { HttpRequest } from '../../base/ports.ts';
-import { responseExcerpt } from '../../base/printable-text.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
 import type { Door } from '../http/knock.ts';
+import { createJsonApi } from './json-api.ts';
+import { conditionsSchema, readinessOf } from './node-readiness.ts';
 
 /* What a control plane asks its own kube-apiserver about nodes. */
 
-const TIMEOUT_MS = 4_000;
-/** The Leases of Kubernetes' largest cluster have 5 MB. */
-const ANSWER_BYTES_MAX = 2 ** 25;
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
-/** `node.sh` sets it. */
+/** `node.sh` sets both. */
 const TASK_ANNOTATION = 'mesos.apache.org/task-id';
-
-class KubeApiError extends CodedError<'unexpected-response'> {}
+const AGENT_ANNOTATION = 'mesos.apache.org/agent-id';
 
 export interface KubeNode {
   readonly name: string;
@@ -26,6 +20,7 @@ export interface KubeNode {
   readonly resourceVersion: string;
   /** The Mesos task that runs the node, or `null` if it has named none. */
   readonly taskId: string | null;
+  readonly agentId: string | null;
   readonly isReady: boolean;
   readonly kubelet: Door;
 }
@@ -54,7 +49,7 @@ const nodeSchema = z.object({
     annotations: z.record(z.string(), z.string()).default({}),
   }),
   status: z.object({
-    conditions: z.array(z.object({ type: z.string(), status: z.string() })).default([]),
+    conditions: conditionsSchema,
     addresses: z.array(z.object({ type: z.string(), address: z.string() })).default([]),
     daemonEndpoints: z.object({ kubeletEndpoint: z.object({ Port: z.int() }) }),
   }),
@@ -88,30 +83,7 @@ export async function openKubeApi(
     secureAgent: (pool) => new Agent({ ...pool, ca, cert: pem, key: pem }),
   });
 
-  /** Returns `null` if the object is missing, or has changed. */
-  const send = async <T>(
-    method: HttpRequest['method'],
-    target: string,
-    schema: z.ZodType<T>,
-    body?: object,
-  ): Promise<T | null> => {
-    const response = await transport.request({
-      method,
-      url: `${url}${target}`,
-      headers: { accept: 'application/json', 'content-type': 'application/json' },
-      body: body && JSON.stringify(body),
-      signal: AbortSignal.timeout(TIMEOUT_MS),
-    });
-    const { text } = await readBody(response.body, ANSWER_BYTES_MAX);
-    if (response.status === 404 || response.status === 409) return null;
-
-    const { data } = schema.safeParse(jsonOf(text));
-    if (response.status < 300 && data !== undefined) return data;
-    throw new KubeApiError(
-      'unexpected-response',
-      `kube-apiserver responded with status ${response.status}: ${responseExcerpt(text)}`,
-    );
-  };
+  const send = createJsonApi('kube-apiserver', url, transport);
   const nodePathOf = (name: string): string => `/api/v1/nodes/${encodeURIComponent(name)}`;
   const queryOf = (...fields: readonly string[]): string =>
     `?fieldSelector=${encodeURIComponent(fields.join())}`;
@@ -145,7 +117,8 @@ function kubeNodeOf({ metadata, status }: z.infer<typeof nodeSchema>): KubeNode 
   return {
     ...identity,
     taskId: annotations[TASK_ANNOTATION] || null,
-    isReady: status.conditions.some((condition) => condition.type === 'Ready' && condition.status === 'True'),
+    agentId: annotations[AGENT_ANNOTATION] || null,
+    isReady: readinessOf(status.conditions) === 'True',
     kubelet: { host, port: status.daemonEndpoints.kubeletEndpoint.Port },
   };
 }

@@ -1,20 +1,21 @@
+import { MINUTE_MS } from '../../base/duration.ts';
 import type { Clock, HttpTransport } from '../../base/ports.ts';
-import { sumOf } from '../../framework/placement/resources.ts';
 import { createOperatorClient, type OperatorClient } from '../../mesos/operator-client.ts';
 import type { OperatorAgent } from '../../mesos/operator-types.ts';
-import type { Resource } from '../../mesos/wire.ts';
 import { givenOptions } from '../../protocol/options/option-sources.ts';
 import type { Door } from '../http/knock.ts';
 import { createLogger } from '../log/logger.ts';
 import { createEnsembles, mastersOf } from '../state/ensembles.ts';
+import { freeRoomOf, type Size } from './free-room.ts';
 
 const TIMEOUT_MS = 4_000;
+/** The lists of a large cluster's agents cost its master some work. */
+const AGENTS_KEPT_MS = 20_000;
+const GONE_KEPT_MS = MINUTE_MS;
 
 /** What an agent could offer to Marathon. */
-export interface AgentRoom {
+export interface AgentRoom extends Size {
   readonly host: string;
-  readonly cpus: number;
-  readonly mem: number;
   /** Where the agent listens, if the master says so. */
   readonly door: Door | null;
 }
@@ -23,56 +24,76 @@ export interface AgentRoom {
 export interface MasterQuestions {
   /** Lists the agents that the master offers. */
   readonly readAgents: () => Promise<readonly AgentRoom[]>;
+  /** Lists the IDs of the agents that are marked gone. */
+  readonly readGoneAgents: () => Promise<readonly string[]>;
   readonly readTaskStates: (taskId: string) => Promise<readonly string[]>;
 }
 
-/**
- * Questions are rare, so no session with ZooKeeper is kept between them.
- * @param master as the option `master` takes it
- */
+/** @param master as the option `master` takes it */
 export function createMasterQuestions(
   master: string,
   ports: { readonly transport: HttpTransport; readonly clock: Clock },
 ): MasterQuestions {
-  const ask = async <T>(
-    question: (client: OperatorClient, signal: AbortSignal) => Promise<T>,
-  ): Promise<T> => {
-    const log = createLogger({ level: 'silent' });
-    const masterUrls =
-      givenOptions({ argv: [`--master=${master}`], environment: {}, file: null }).masterUrls ?? [];
-    const ensembles = createEnsembles(TIMEOUT_MS, null, log);
+  const connect = (): OperatorClient =>
+    createOperatorClient({ ...ports, masters: { next: (signal) => findMasters(master, signal) } });
+  let client = connect();
 
+  const ask = async <T>(question: (signal: AbortSignal) => Promise<T>): Promise<T> => {
     try {
-      const masters = mastersOf({ masterUrls, masterCaFile: null }, ensembles, log);
-      return await question(createOperatorClient({ ...ports, masters }), AbortSignal.timeout(TIMEOUT_MS));
-    } finally {
-      await ensembles.close();
+      return await question(AbortSignal.timeout(TIMEOUT_MS));
+    } catch (error) {
+      // The client keeps to its last leader, whose silence would use up the time of every question.
+      client = connect();
+      throw error;
     }
   };
 
   return {
-    readAgents: () => ask(readAgents),
-    readTaskStates: (taskId) => ask((client, signal) => client.getTaskStates(taskId, signal)),
+    readAgents: keptFor(AGENTS_KEPT_MS, ports.clock, () => ask((signal) => readAgents(client, signal))),
+    readGoneAgents: keptFor(GONE_KEPT_MS, ports.clock, () => ask((signal) => client.getGoneAgents(signal))),
+    readTaskStates: (taskId) => ask((signal) => client.getTaskStates(taskId, signal)),
+  };
+}
+
+/** The leader is looked up only when it has changed, so no session with ZooKeeper is kept. */
+async function findMasters(master: string, signal: AbortSignal): Promise<readonly string[]> {
+  const log = createLogger({ level: 'silent' });
+  const { masterUrls } = givenOptions({ argv: [`--master=${master}`], environment: {}, file: null });
+  const ensembles = createEnsembles(TIMEOUT_MS, null, log);
+
+  try {
+    return await mastersOf({ masterUrls: masterUrls ?? [], masterCaFile: null }, ensembles, log).next(signal);
+  } finally {
+    await ensembles.close();
+  }
+}
+
+/** A failure is kept too. */
+function keptFor<T>(keptMs: number, clock: Clock, read: () => Promise<T>): () => Promise<T> {
+  let last: { readonly answer: Promise<T>; readonly atMs: number } | null = null;
+
+  return () => {
+    const atMs = clock.monotonicMs();
+    if (last === null || atMs - last.atMs >= keptMs) last = { answer: read(), atMs };
+
+    return last.answer;
   };
 }
 
 async function readAgents(client: OperatorClient, signal: AbortSignal): Promise<readonly AgentRoom[]> {
-  const [{ agents }, usage] = await Promise.all([client.getAgents(signal), client.getUsage(signal)]);
+  const { agents } = await client.getAgents(signal);
+  const usage = await client.getUsage(signal);
 
   const offering = new Set(usage.filter((one) => one.active && !one.deactivated).map(({ id }) => id));
   return agents.filter(({ agent_info: info }) => offering.has(info.id.value)).map(roomOf);
 }
 
 function roomOf(agent: OperatorAgent): AgentRoom {
-  const unreserved = (resources: readonly Resource[] = []): readonly Resource[] =>
-    resources.filter(({ reservations = [] }) => reservations.length === 0);
-  const [total, used] = [unreserved(agent.total_resources), unreserved(agent.allocated_resources)];
   const [, address, port] = /@\[?(.+?)\]?:(\d+)$/.exec(agent.pid ?? '') ?? [];
 
   return {
+    ...freeRoomOf(agent.total_resources, agent.allocated_resources ?? []),
     host: agent.agent_info.hostname,
-    cpus: sumOf(total, 'cpus') - sumOf(used, 'cpus'),
-    mem: sumOf(total, 'mem') - sumOf(used, 'mem'),
     door: address === undefined ? null : { host: address, port: Number(port) },
   };
 }

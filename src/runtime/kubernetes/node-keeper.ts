@@ -1,7 +1,4 @@
 import * as z from 'zod';
-import { jsonOf, readBody } from '../../base/body.ts';
-import type { HttpRequest } from '../../base/ports.ts';
-import { responseExcerpt } from '../../base/printable-text.ts';
 import { constraintsSchema, hostPatternIn, KEY_LABEL, MarathonError } from '../http/marathon.ts';
 import {
   DEFINITION_VARIABLE,
@@ -11,16 +8,14 @@ import {
   searchOf,
   shownAppSchema,
 } from './first-node-app.ts';
+import { fits } from './free-room.ts';
+import type { JsonApi } from './json-api.ts';
 import type { AgentRoom } from './master-questions.ts';
 import { nextNodeApp } from './node-search.ts';
-import { isIdle, mayReturn, type Standing, standingOf } from './node-succession.ts';
+import { homeOf, isAwaitedAt, isIdle, type Standing, standingOf } from './node-succession.ts';
 import { type NodeWorld, reportingOnce } from './node-world.ts';
 
 const PAUSE_MS = 2_000;
-const TIMEOUT_MS = 4_000;
-const ANSWER_BYTES_MAX = 2 ** 22;
-/** The list of a large cluster's agents costs its master some work. */
-const AGENTS_KEPT_MS = 20_000;
 const KNOCKS_MAX = 500;
 
 const schedulersSchema = z.object({
@@ -28,7 +23,7 @@ const schedulersSchema = z.object({
 });
 
 export interface KeeperOptions extends NodeWorld {
-  readonly marathonUrl: string;
+  readonly marathon: JsonApi;
   /** The ID of the control plane's app, with its leading slash. */
   readonly appId: string;
 }
@@ -38,6 +33,9 @@ interface Slot {
   readonly id: string;
   readonly app: ShownApp | null;
   readonly standing: Standing;
+  readonly home: string | null;
+  /** Without kube-apiserver, nothing is known that would add, move or remove a node. */
+  readonly isKnown: boolean;
 }
 
 /** Gives Marathon the app of the first node, or of its successor, for as long as it has that of the control plane. */
@@ -45,7 +43,6 @@ export class NodeKeeper {
   readonly #options: KeeperOptions;
   readonly step: () => Promise<void>;
   readonly #unplaced = new Map<string, { readonly version: string; readonly sinceMs: number }>();
-  #agents: { readonly room: readonly AgentRoom[] | null; readonly atMs: number } | null = null;
 
   constructor(options: KeeperOptions) {
     this.#options = options;
@@ -80,7 +77,7 @@ export class NodeKeeper {
     if (controlPlane === null) throw new MarathonError('no-app', `Marathon has no app named ${appId}`);
     if (!isWanted) return;
 
-    const [preferred, other] = mayReturn(next.app) ? [next, first] : [first, next];
+    const [preferred, other] = next.home === null ? [first, next] : [next, first];
     if (await this.#isSpare(other, preferred)) return await this.#remove(other);
     if (await this.#isSpare(preferred, other)) return await this.#remove(preferred);
 
@@ -90,26 +87,34 @@ export class NodeKeeper {
       await this.#place(next, first, definition, controlPlane);
   }
 
-  /** Without kube-apiserver, nothing is known that would add or remove a node. */
   async #readSlot(id: string): Promise<Slot> {
     const app = await this.#read(id);
     if (app !== null && searchOf(app) === null)
       throw new MarathonError('refused', `somebody else has created the app ${id}`);
 
-    return { id, app, standing: await standingOf(app, this.#options).catch(() => 'absent' as const) };
+    try {
+      const [standing, home] = await Promise.all([
+        standingOf(app, this.#options),
+        homeOf(app, this.#options),
+      ]);
+      return { id, app, standing, home, isKnown: true };
+    } catch {
+      return { id, app, standing: 'absent', home: null, isKnown: false };
+    }
   }
 
   /** Marathon could not end a silent task. */
-  async #isSpare({ app, standing }: Slot, other: Slot): Promise<boolean> {
-    if (app === null || standing === 'silent' || other.standing !== 'serving') return false;
+  async #isSpare(slot: Slot, other: Slot): Promise<boolean> {
+    const { app, standing, isKnown } = slot;
+    if (app === null || !isKnown || standing === 'silent' || other.standing !== 'serving') return false;
 
-    return await isIdle(app, standing, this.#options);
+    return await isIdle(app, slot, this.#options);
   }
 
   async #remove({ id, app }: Slot): Promise<void> {
     if (app === null) return;
 
-    await this.#send('DELETE', `${id}?force=true`);
+    await this.#options.marathon('DELETE', `/v2/apps${id}?force=true`, z.object({}));
     this.#options.say(`removed the app ${id}`);
   }
 
@@ -123,14 +128,21 @@ export class NodeKeeper {
       unplacedMs: this.#measureUnplaced(id, isPlaced ? undefined : slot.app?.version),
       schedulerHosts: await this.#readSchedulerHosts(),
       silentHosts: predecessor === null ? [] : await this.#findSilentHosts(predecessor),
+      home: await this.#findAwaitingHost(slot),
       readAgents: () => this.#readAgents(),
     });
     if (app === null) return;
 
-    await this.#send('PUT', `${id}?force=true&partialUpdate=false`, JSON.stringify(app));
+    await this.#options.marathon('PUT', `/v2/apps${id}?force=true&partialUpdate=false`, z.object({}), app);
     this.#options.say(
       `asked Marathon to place the app ${id}${predecessor ? `, because ${other.id} is silent` : ''}`,
     );
+  }
+
+  async #findAwaitingHost({ app, home }: Slot): Promise<string | null> {
+    if (app === null || home === null) return null;
+
+    return (await isAwaitedAt(home, app, this.#options)) ? home : null;
   }
 
   /** @param version that of the app, if it has no task */
@@ -145,7 +157,7 @@ export class NodeKeeper {
   /** Hosts often die together, and a task that is sent to one of them stages until Mesos gives it up. */
   async #findSilentHosts(predecessor: ShownApp): Promise<readonly string[]> {
     const agents = (await this.#readAgents()) ?? [];
-    const roomy = agents.filter(({ cpus, mem }) => cpus >= predecessor.cpus && mem >= predecessor.mem);
+    const roomy = agents.filter((agent) => fits(agent, predecessor));
     const taken = liveTasksOf(predecessor).map(({ host }) => host);
     const places = roomy.filter(({ host }) => !taken.includes(host)).slice(0, KNOCKS_MAX);
 
@@ -159,50 +171,17 @@ export class NodeKeeper {
   }
 
   async #readAgents(): Promise<readonly AgentRoom[] | null> {
-    const { clock, master } = this.#options;
-    const atMs = clock.monotonicMs();
-    if (this.#agents === null || atMs - this.#agents.atMs >= AGENTS_KEPT_MS)
-      this.#agents = { room: await master.readAgents().catch(() => null), atMs };
-
-    return this.#agents.room;
+    return await this.#options.master.readAgents().catch(() => null);
   }
 
   /** Those of other clusters count too. */
   async #readSchedulerHosts(): Promise<readonly string[]> {
-    const { apps = [] } = (await this.#get(`?label=${KEY_LABEL}`, schedulersSchema)) ?? {};
+    const { apps = [] } =
+      (await this.#options.marathon('GET', `/v2/apps?label=${KEY_LABEL}`, schedulersSchema)) ?? {};
     return apps.map(({ constraints }) => hostPatternIn(constraints));
   }
 
   async #read(id: string): Promise<ShownApp | null> {
-    return (await this.#get(id, shownAppSchema))?.app ?? null;
-  }
-
-  async #get<T>(target: string, schema: z.ZodType<T>): Promise<T | null> {
-    const text = await this.#send('GET', target);
-    if (text === null) return null;
-
-    const { data } = schema.safeParse(jsonOf(text));
-    if (data !== undefined) return data;
-    throw new MarathonError('unexpected-response', `Marathon’s answer is no app: ${responseExcerpt(text)}`);
-  }
-
-  /** Returns `null` if Marathon has no such app. */
-  async #send(method: HttpRequest['method'], target: string, body?: string): Promise<string | null> {
-    const { marathonUrl, transport } = this.#options;
-    const response = await transport.request({
-      method,
-      url: `${marathonUrl.replace(/\/+$/, '')}/v2/apps${target}`,
-      headers: { accept: 'application/json', 'content-type': 'application/json' },
-      body,
-      signal: AbortSignal.timeout(TIMEOUT_MS),
-    });
-    const { text } = await readBody(response.body, ANSWER_BYTES_MAX);
-
-    if (response.status < 300) return text;
-    if (response.status === 404 && method !== 'PUT') return null;
-    throw new MarathonError(
-      'unexpected-response',
-      `Marathon responded with status ${response.status}: ${responseExcerpt(text)}`,
-    );
+    return (await this.#options.marathon('GET', `/v2/apps${id}`, shownAppSchema))?.app ?? null;
   }
 }

@@ -58,19 +58,24 @@ export class NodeReaper {
     this.#endedAtMs = endedAtMs;
   }
 
-  async #endOf(taskId: string, { name, kubelet }: KubeNode): Promise<End> {
+  async #endOf(taskId: string, { name, agentId, kubelet }: KubeNode): Promise<End> {
     const { master, knock } = this.#world;
+    const answer = await knock(kubelet);
+    if (answer === 'accepted') return 'unknown';
+
     const states = await master.readTaskStates(taskId);
-    const hasEnded = states.length > 0 && states.every(isTerminal);
-    if (!hasEnded && states.some((state) => state !== 'TASK_UNREACHABLE')) return 'unknown';
+    if (states.length > 0 && states.every(isTerminal))
+      return answer === 'refused' ? 'on-living-host' : 'with-host';
+    if (states.some((state) => state !== 'TASK_UNREACHABLE')) return 'unknown';
 
     // A host that returns empty reports nothing about its tasks. The master may also hide a task, so the host must answer.
-    const isBack = async (): Promise<boolean> =>
-      (await master.readAgents()).some(({ host }) => host.toLowerCase() === name);
-    if (!hasEnded && !(await isBack())) return 'unknown';
+    const isBack =
+      answer === 'refused' && (await master.readAgents()).some(({ host }) => host.toLowerCase() === name);
+    if (isBack) return 'on-living-host';
 
-    const answer = await knock(kubelet);
-    if (answer === 'refused') return 'on-living-host';
-    return hasEnded && answer === 'silent' ? 'with-host' : 'unknown';
+    // A new leader knows no task of a silent agent, but its registry still has the agents that are gone.
+    const isGone =
+      states.length === 0 && agentId !== null && (await master.readGoneAgents()).includes(agentId);
+    return isGone ? 'with-host' : 'unknown';
   }
 }

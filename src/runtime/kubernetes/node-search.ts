@@ -13,11 +13,12 @@ import {
   searchOf,
   UNFIT_AGENT,
 } from './first-node-app.ts';
+import { fits, type Size } from './free-room.ts';
 import type { AgentRoom } from './master-questions.ts';
 
 /*
  * Finds an agent for the first node. Marathon has no preferences, and would restart the node for ever on an agent that
- * lacks containerd. So the app's constraint changes, but only while the node runs nowhere.
+ * lacks containerd. So the app's constraint changes, but only while that ends no pod.
  */
 
 /** Longer than Marathon's greatest delay between two starts, so that a node that crashes does not count as unplaced. */
@@ -36,7 +37,6 @@ const definitionSchema = z.looseObject({
   secrets: z.record(z.string(), z.object({ source: z.string() })).default({}),
 });
 type Definition = z.infer<typeof definitionSchema>;
-type Size = Pick<Definition, 'cpus' | 'mem'>;
 
 export interface Surroundings {
   /** The ID of the node's app, with its leading slash. */
@@ -47,6 +47,8 @@ export interface Surroundings {
   readonly schedulerHosts: readonly string[];
   /** For a successor, the hosts that have fallen silent. Mesos offers them for minutes. */
   readonly silentHosts: readonly string[];
+  /** The host where the node's task has ended, if pods are still bound to it. */
+  readonly home: string | null;
   /** Resolves with `null` if the master does not tell. */
   readonly readAgents: () => Promise<readonly AgentRoom[] | null>;
 }
@@ -81,10 +83,13 @@ export async function nextNodeApp(
     : await firstSearch(digest, app, wishes, surroundings);
   if (search === null) return null;
 
-  const avoided = avoidedBy(search, wishes);
+  const rules =
+    search.home === undefined
+      ? [...hostRule('LIKE', allowed), ...hostRule('UNLIKE', avoidedBy(search, wishes))]
+      : hostRule('LIKE', patternOf(search.home));
   return {
     ...renamed(app, surroundings.id.slice(1)),
-    constraints: [...app.constraints, ...hostRule('LIKE', allowed), ...hostRule('UNLIKE', avoided)],
+    constraints: [...app.constraints, ...rules],
     labels: { [SEARCH_LABEL]: JSON.stringify(search) },
   };
 }
@@ -141,18 +146,29 @@ async function nextSearch(
   search: Search,
   node: ShownApp,
   wishes: Wishes,
-  { unplacedMs, readAgents }: Surroundings,
+  { unplacedMs, home, readAgents }: Surroundings,
 ): Promise<Search | null> {
-  if (node.instances === 0 || node.tasks.some(isRunning)) return null;
+  if (node.instances === 0) return null;
 
   const failure = currentFailureOf(node);
+  const isAwaited = home !== null && failure?.host === home;
+  // Marathon starts the next task within seconds, on any agent.
+  if (isAwaited && search.home !== home && !liveTasksOf(node).some(({ host }) => host === home))
+    return { ...search, home };
+  if (node.tasks.some(isRunning)) return null;
+
   const code = exitStatusIn(failure?.message ?? '');
   const isUnfit = failure && code !== null && UNFIT_AGENT.has(code);
 
-  // The node's pods have ended with its task, so a better place costs nothing now.
+  if (search.home !== undefined) {
+    const isGivenUp = (failure && !isAwaited) || unplacedMs >= UNPLACED_MS;
+    return isGivenUp ? { ...search, home: undefined } : null;
+  }
+
+  // No pods wait for the node, so a better place costs nothing now.
   const anew: Search = { ...search, concessions: 0 };
-  if (failure && !isUnfit && search.concessions > 0 && hasRoom(await readAgents(), node, anew, wishes))
-    return anew;
+  const mayMove = failure && !isUnfit && !isAwaited && search.concessions > 0;
+  if (mayMove && hasRoom(await readAgents(), node, anew, wishes)) return anew;
   if (liveTasksOf(node).length > 0) return null;
 
   if (isUnfit) {
@@ -186,10 +202,7 @@ function hasRoom(
   const [allowed, avoided] = [wholeNameOf(wishes.allowed || '.*'), wholeNameOf(avoidedBy(search, wishes))];
   if (agents === null || allowed === null || avoided === null) return null;
 
-  return agents.some(
-    ({ host, cpus, mem }) =>
-      cpus >= node.cpus && mem >= node.mem && allowed.test(host) && !avoided.test(host),
-  );
+  return agents.some((agent) => fits(agent, node) && allowed.test(agent.host) && !avoided.test(agent.host));
 }
 
 /** Returns `null` for a pattern that only Java understands. */

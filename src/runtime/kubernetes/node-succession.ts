@@ -1,6 +1,7 @@
 import { exitStatusIn } from '../../protocol/task-exit.ts';
 import { isRunning, type MarathonTask } from '../http/marathon.ts';
-import { type ShownApp, UNFIT_AGENT } from './first-node-app.ts';
+import { liveTasksOf, type ShownApp, UNFIT_AGENT } from './first-node-app.ts';
+import type { KubeApi } from './kube-api.ts';
 import { isOverdue, type NodeWorld } from './node-world.ts';
 
 /*
@@ -11,6 +12,8 @@ import { isOverdue, type NodeWorld } from './node-world.ts';
 const REPORTED_BY_AGENT = ['TASK_FAILED', 'TASK_GONE'];
 /** The node's name in a pod that waits for one. */
 const NO_NODE = '';
+
+type Place = Pick<MarathonTask, 'host'>;
 
 export type Standing = 'serving' | 'silent' | 'absent';
 
@@ -34,24 +37,50 @@ async function standingOfTask(task: MarathonTask, { api, clock, knock }: NodeWor
   return node.isReady ? 'serving' : 'absent';
 }
 
-/** Whether the app's last task has ended on a host that lives, as after a reboot. Local volumes may wait there for it. */
-export function mayReturn(app: ShownApp | null): boolean {
-  const failure = app?.lastTaskFailure;
-  // Marathon shows the task's end a moment before it has stored the failure.
-  const ends = failure ? [failure] : (app?.tasks ?? []);
-  const isUnfit = UNFIT_AGENT.has(exitStatusIn(failure?.message ?? ''));
+/**
+ * Returns the living host on which a task of the app has ended, as in a reboot, while its Node is there to be continued.
+ * Marathon records no failure for an unreachable task, and shows an older one for ever, so the host is asked too.
+ */
+export async function homeOf(app: ShownApp | null, { api, knock }: NodeWorld): Promise<string | null> {
+  if (app === null) return null;
 
-  return !isUnfit && ends.some(({ state }) => REPORTED_BY_AGENT.includes(state));
+  // Marathon shows the task's end a moment before it has stored the failure.
+  const ends = [...app.tasks, ...(app.lastTaskFailure ? [app.lastTaskFailure] : [])];
+  const host = ends.find(({ state }) => REPORTED_BY_AGENT.includes(state))?.host;
+  if (host === undefined || hasRefused(app, host)) return null;
+  if (liveTasksOf(app).some((task) => task.host === host)) return host;
+
+  const node = await api.readNode(nodeNameOf({ host }));
+  return node !== null && (await knock(node.kubelet)) === 'refused' ? host : null;
+}
+
+function hasRefused({ lastTaskFailure: failure }: ShownApp, host: string): boolean {
+  return failure?.host === host && UNFIT_AGENT.has(exitStatusIn(failure.message));
+}
+
+/** Whether pods wait for the node at its home, and a return there would end no others. */
+export async function isAwaitedAt(home: string, app: ShownApp, { api }: NodeWorld): Promise<boolean> {
+  const running = app.tasks.filter(isRunning);
+  if (running.some(({ host }) => host === home)) return false;
+
+  return (await api.hasWork(nodeNameOf({ host: home }))) && !(await haveWork(running, api));
 }
 
 /** Whether the end of this app would end no pod that matters, and keep none from running. */
-export async function isIdle(app: ShownApp, standing: Standing, { api }: NodeWorld): Promise<boolean> {
-  if (mayReturn(app) && (standing !== 'serving' || (await api.hasWork(NO_NODE)))) return false;
+export async function isIdle(
+  app: ShownApp,
+  { standing, home }: { readonly standing: Standing; readonly home: string | null },
+  { api }: NodeWorld,
+): Promise<boolean> {
+  if (home !== null && (standing !== 'serving' || (await api.hasWork(NO_NODE)))) return false;
 
-  const haveWork = await Promise.all(
-    app.tasks.filter(isRunning).map((task) => api.hasWork(nodeNameOf(task))),
-  );
-  return !haveWork.includes(true);
+  const running = app.tasks.filter(isRunning);
+  return !(await haveWork(home === null ? running : [...running, { host: home }], api));
 }
 
-const nodeNameOf = ({ host }: MarathonTask): string => host.toLowerCase();
+async function haveWork(places: readonly Place[], api: KubeApi): Promise<boolean> {
+  const answers = await Promise.all(places.map((place) => api.hasWork(nodeNameOf(place))));
+  return answers.includes(true);
+}
+
+const nodeNameOf = ({ host }: Place): string => host.toLowerCase();

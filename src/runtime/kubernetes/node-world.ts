@@ -1,5 +1,5 @@
 import { describeError } from '../../base/errors.ts';
-import type { Clock, HttpTransport } from '../../base/ports.ts';
+import type { Clock } from '../../base/ports.ts';
 import type { Door, Knock } from '../http/knock.ts';
 import type { Heartbeat, KubeApi } from './kube-api.ts';
 import type { MasterQuestions } from './master-questions.ts';
@@ -12,7 +12,6 @@ export const OVERDUE_MS = 20_000;
 export interface NodeWorld {
   readonly api: KubeApi;
   readonly master: MasterQuestions;
-  readonly transport: HttpTransport;
   readonly clock: Clock;
   readonly knock: (door: Door) => Promise<Knock>;
   readonly say: (line: string) => void;

@@ -87,6 +87,14 @@ describe.skipIf(lacksKubectlSite)('dcos kubectl beside a dead node', () => {
     ]);
   });
 
+  test('does not advise the deletion that it is carrying out', async (context) => {
+    const { site, plane } = await start(context);
+    plane.read = () => listOf(nodeOf('a', 'True'), nodeOf('b', 'Unknown'), nodeOf('c', 'Unknown'));
+
+    expect((await site.run(['delete', 'node', 'b'])).stderr).toContain('The Node c is unreachable');
+    expect((await site.run(['delete', 'node/b', 'node/c'])).stderr).toBe('');
+  });
+
   test('does not call the first node starting while its host is dead', async (context) => {
     const { site, plane, notices } = await start(context);
     plane.read = () => listOf(nodeOf('127.0.0.1', 'Unknown'));

@@ -30,6 +30,7 @@ export function createFakeNodes(): FakeNodes {
         name,
         uid: name,
         resourceVersion: '1',
+        agentId: `agent of ${name}`,
         isReady: true,
         kubelet: { host: name, port: 10_250 },
       };

@@ -20,5 +20,11 @@ test('an agent has room only while the master offers it', async (context) => {
     { host: 'a', cpus: 2, mem: 4096, door },
   ]);
   expect(await master.readTaskStates('no such&task')).toEqual([]);
+
+  expect(await master.readGoneAgents()).toEqual([]);
+  await mesos.markGone(1);
+  expect(await master.readGoneAgents(), 'the list is kept').toEqual([]);
+  expect(await createMasterQuestions(mesos.masterUrl, { transport, clock }).readGoneAgents()).toHaveLength(1);
+
   await expect(createMasterQuestions('', { transport, clock }).readAgents()).rejects.toThrow();
 });

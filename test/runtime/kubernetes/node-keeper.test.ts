@@ -7,6 +7,7 @@ import {
 import { EXAMPLE_DOWNLOADS } from '../../../scripts/package/universe-files.ts';
 import { createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
 import { shownAppSchema } from '../../../src/runtime/kubernetes/first-node-app.ts';
+import { createJsonApi } from '../../../src/runtime/kubernetes/json-api.ts';
 import type { AgentRoom } from '../../../src/runtime/kubernetes/master-questions.ts';
 import { NodeKeeper } from '../../../src/runtime/kubernetes/node-keeper.ts';
 import { explainMissingNode } from '../../../src/runtime/kubernetes/node-notice.ts';
@@ -58,12 +59,12 @@ async function startSite(context: TestContext, hosts: string[], exitCodes = new 
   const keeper = new NodeKeeper({
     api: nodes.api,
     knock: nodes.knock,
-    marathonUrl: `http://127.0.0.1:${await serveMarathon(context, apps)}`,
+    marathon: createJsonApi('Marathon', `http://127.0.0.1:${await serveMarathon(context, apps)}`, transport),
     appId: PLANE,
-    transport,
     clock: { ...clock, monotonicMs: () => nowMs, sleep: () => Promise.resolve() },
     master: {
       readAgents: () => (master.agents ? Promise.resolve(master.agents) : Promise.reject(new Error('down'))),
+      readGoneAgents: () => Promise.resolve([]),
       readTaskStates: () => Promise.resolve([]),
     },
     say: (line) => said.push(line),
@@ -311,12 +312,15 @@ test('a successor does not wait for agents that have no room', async (context) =
   expect(await site.successor()).toBe('keys.2');
 });
 
+const REBOOTED = { isOverdue: true, answer: 'refused', hasWork: true, taskId: 'ended' } as const;
+
 test('after a reboot, the node returns to its host, and the successor goes', async (context) => {
   const site = await startServing(context, ['keys.1', 'a', 'b']);
   const [task] = site.apps.running(NODE);
   site.nodes.silence('a');
   await site.successor();
 
+  site.nodes.join('a', REBOOTED);
   task?.end('TASK_GONE');
   await site.stepUntil('the next task', () => site.apps.running(NODE).find((one) => one !== task));
   await site.keeper.step();
@@ -326,6 +330,69 @@ test('after a reboot, the node returns to its host, and the successor goes', asy
   await site.keeper.step();
   expect(site.nodeApps()).toEqual([NODE]);
   expect(site.apps.running(NODE)).toMatchObject([{ host: 'a' }]);
+});
+
+/** Marathon prefers `b`, and has started the node there before the keeper's next step. */
+async function rebootBeside(context: TestContext, hasWork: boolean) {
+  const hosts = ['keys.1', 'a', 'b'];
+  const site = await startServing(context, hosts);
+
+  hosts.reverse();
+  site.nodes.join('a', { ...REBOOTED, hasWork });
+  site.apps.running(NODE)[0]?.end('TASK_GONE');
+  await until('the task on b', WAIT_MS, () => site.apps.running(NODE)[0]?.host === 'b');
+
+  const awaitHost = (host: string) => site.stepUntil(host, () => site.apps.running(NODE)[0]?.host === host);
+  return { ...site, hosts, awaitHost };
+}
+
+test('after a reboot, the node is brought back to its pods, and moves on if that host has no room', async (context) => {
+  const site = await rebootBeside(context, true);
+  await site.awaitHost('a');
+  const [task] = site.apps.running(NODE);
+  await site.pass(RETRY_MS);
+  expect(site.apps.running(NODE)).toEqual([task]);
+
+  site.hosts.splice(site.hosts.indexOf('a'), 1);
+  task?.end('TASK_GONE');
+  await until('the task’s end', WAIT_MS, () => site.apps.running(NODE).length === 0);
+  await site.pass(UNPLACED_MS - 1);
+  expect(site.shown()?.constraints).toContainEqual(['hostname', 'LIKE', 'a']);
+
+  await site.pass(1);
+  await site.awaitHost('b');
+});
+
+test.for([
+  ['no pods wait for it', false, false],
+  ['it has got pods elsewhere', true, true],
+] as const)('after a reboot, the node is not brought back if %s', async ([, atHome, elsewhere], context) => {
+  const site = await rebootBeside(context, atHome);
+  const version = site.shown()?.version;
+
+  site.nodes.join('b', { hasWork: elsewhere });
+  await site.pass(RETRY_MS);
+
+  expect(site.shown()?.version).toBe(version);
+});
+
+test('an earlier reboot does not keep the app of a host that has died since', async (context) => {
+  const hosts = ['keys.1', 'a', 'b'];
+  const site = await startServing(context, hosts);
+  const [first] = site.apps.running(NODE);
+  first?.end('TASK_GONE');
+  const second = await site.stepUntil('the next task', () =>
+    site.apps.running(NODE).find((one) => one !== first),
+  );
+  site.nodes.join('a', { hasWork: true });
+
+  site.nodes.silence('a');
+  await site.successor();
+  hosts.splice(1);
+  second?.end('TASK_UNREACHABLE');
+
+  await site.stepUntil('one app', () => site.nodeApps().length === 1);
+  expect(site.nodeApps()).toEqual([NEXT]);
 });
 
 test('a firewall that hides all agents does not keep the successor away', async (context) => {

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
 import { NodeReaper, RETURN_MS_MAX } from '../../../src/runtime/kubernetes/node-reaper.ts';
 import { clock } from '../../wait.ts';
 import { createFakeNodes, type FakeNode } from './fake-nodes.ts';
@@ -8,10 +7,17 @@ interface Situation extends Partial<FakeNode> {
   /** `null` if the master does not answer. */
   readonly states: readonly string[] | null;
   readonly isAgentActive?: boolean;
+  readonly gone?: readonly string[];
   readonly waitMs?: number;
 }
 
-async function reap({ states, isAgentActive = false, waitMs = RETURN_MS_MAX, ...node }: Situation) {
+async function reap({
+  states,
+  isAgentActive = false,
+  gone = [],
+  waitMs = RETURN_MS_MAX,
+  ...node
+}: Situation) {
   const nodes = createFakeNodes();
   nodes.join('host', { taskId: 'task', isOverdue: true, answer: 'silent', ...node });
   const said: string[] = [];
@@ -19,9 +25,9 @@ async function reap({ states, isAgentActive = false, waitMs = RETURN_MS_MAX, ...
   const reaper = new NodeReaper({
     ...nodes,
     clock: { ...clock, monotonicMs: () => nowMs },
-    transport: createHttpTransport(),
     master: {
       readAgents: () => Promise.resolve(isAgentActive ? [{ host: 'Host', cpus: 1, mem: 1, door: null }] : []),
+      readGoneAgents: () => Promise.resolve(gone),
       readTaskStates: () => (states ? Promise.resolve(states) : Promise.reject(new Error('no master'))),
     },
     say: (line) => said.push(line),
@@ -36,6 +42,7 @@ async function reap({ states, isAgentActive = false, waitMs = RETURN_MS_MAX, ...
 test.for<[string, Situation]>([
   ['its task was killed', { states: ['TASK_FAILED'], answer: 'refused', isAgentActive: true }],
   ['its agent is marked gone', { states: ['TASK_GONE_BY_OPERATOR'], waitMs: 0 }],
+  ['a new master knows only that its agent is gone', { states: [], gone: ['agent of host'], waitMs: 0 }],
   ['its host is back without the task', { states: [], answer: 'refused', isAgentActive: true }],
   [
     'its host is back as a new agent',
@@ -60,7 +67,7 @@ test.for<[string, Situation]>([
     'its agent and its kubelet are down, but pods may run',
     { states: ['TASK_UNREACHABLE'], answer: 'refused' },
   ],
-  ['the master has forgotten the task', { states: [] }],
+  ['the master has forgotten the task', { states: [], gone: ['an earlier agent'] }],
   ['the master hides the task of a silent host', { states: [], isAgentActive: true }],
   ['a successor’s kubelet answers', { states: ['TASK_FAILED'], answer: 'accepted' }],
   ['a successor sends heartbeats', { states: ['TASK_FAILED'], isOverdue: false }],

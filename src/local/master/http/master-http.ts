@@ -6,9 +6,12 @@ import type { MasterInput } from '../state/master-io.ts';
 import type { Framework, Master } from '../state/master-state.ts';
 import { MESOS_BUILD } from '../state/mesos-build.ts';
 import { answerOperator, isView } from './operator-calls.ts';
-import { showFlags, showRoles, showSlaves, showState, showTasks } from './state-endpoints.ts';
+import { showFlags, showRegistry, showRoles, showSlaves, showState, showTasks } from './state-endpoints.ts';
 
 type Request = Extract<MasterInput, { kind: 'request' }>;
+
+/** Not the master serves this, so a standby does not redirect. */
+const REGISTRY = '/registrar(1)/registry';
 
 interface Reply {
   readonly status: number;
@@ -36,7 +39,8 @@ function route(master: Master, request: Request): Reply | Streaming {
   const sender = principalOf(master.config.authentication, realm, request.headers['authorization']);
   if (sender === 'refused') return unauthorized(realm);
   const { principal } = sender;
-  if (master.leadership.kind === 'standby' && realm !== null) return redirect(master, request);
+  if (master.leadership.kind === 'standby' && realm !== null && endpoint !== REGISTRY)
+    return redirect(master, request);
   switch (endpoint) {
     case '/redirect':
       return redirect(master, request);
@@ -50,6 +54,8 @@ function route(master: Master, request: Request): Reply | Streaming {
       return json(showSlaves(master));
     case '/tasks':
       return json(showTasks(master, principal, new URLSearchParams(query).get('task_id')));
+    case REGISTRY:
+      return json(showRegistry(master));
     case '/roles':
       return json(showRoles(master));
     case '/flags':
@@ -71,6 +77,7 @@ const REALMS: ReadonlyMap<string, Realm> = new Map([
   ['/state', 'readonly'],
   ['/slaves', 'readonly'],
   ['/tasks', 'readonly'],
+  [REGISTRY, 'readonly'],
   ['/roles', 'readonly'],
   ['/flags', 'readonly'],
 ]);

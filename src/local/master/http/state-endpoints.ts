@@ -68,6 +68,13 @@ export function showSlaves(master: Master) {
   };
 }
 
+/** Shows only the agents that are marked gone. */
+export function showRegistry({ leadership, goneAgents }: Master) {
+  if (leadership.kind === 'standby') return {};
+
+  return { gone: { slaves: [...goneAgents].map((value) => ({ id: { value } })) } };
+}
+
 /** Lists the roles of all frameworks. Quotas are always empty. */
 export function showRoles(master: Master) {
   const names = [...master.frameworks.values()].flatMap(({ info }) => info.roles);
