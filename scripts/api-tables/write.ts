@@ -11,7 +11,7 @@ import { type GoStruct, readStructs } from './go-structs.ts';
  */
 
 const OLDEST_MINOR = 23;
-const NEWEST_MINOR = 37;
+const NEWEST_MINOR = 38;
 const FOLDER = path.join(import.meta.dirname, '../../src/undo/kubernetes');
 
 /** For each type, its fields by number. */
