@@ -9,6 +9,7 @@ import { awaitRevision } from './archive-guard.ts';
 import { CASCADE_MS } from './causes/marks.ts';
 import { historyOf, type Moment, RECENT_REVISIONS } from './history/changes.ts';
 import { type FoundScope, findScope } from './history/history.ts';
+import { findStartOfEnd } from './history/logged-revisions.ts';
 import { namespaceKeyOf } from './kubernetes/keys.ts';
 import { isMarked } from './kubernetes/objects.ts';
 import { storedObjectOf } from './kubernetes/stored-objects.ts';
@@ -43,7 +44,7 @@ export async function findLatestDeletion(
   const isOneKey = scope.kind === 'key' || (scope.kind === 'object' && scope.names.length === 1);
 
   for (let length = GROWTH * RECENT_REVISIONS; ; length *= GROWTH) {
-    const after = laterOf(ancestry.head - length, begin);
+    const after = laterOf(findStartOfEnd(ancestry, length), begin);
     const finder = await readEnd(after, search);
     const latest = finder.finish(isOneKey);
 

@@ -24,7 +24,7 @@ export class MemoryCluster {
   isArchiving = true;
   /** Called whenever an undo waits. */
   onPause: () => unknown = () => undefined;
-  readonly #model: ModelArchive;
+  #model: ModelArchive;
   readonly #unarchived: ModelRecord[] = [];
   #archiving: Promise<unknown> = Promise.resolve();
   #elapsedMs = 0;
@@ -184,6 +184,16 @@ export class MemoryCluster {
       hasLease: async () => false,
       close: () => undefined,
     };
+  }
+
+  /** Begins an epoch whose revision is raised by a billion, with these changes. */
+  async recover(changes: Changes): Promise<void> {
+    await this.archive();
+    this.#model = await this.#model.child(Number(this.revision));
+
+    this.revision += 1_000_000_000n;
+    this.change(changes);
+    await this.#model.raisedLog(this.#unarchived.splice(0));
   }
 
   /** Leaves a gap in the log. */

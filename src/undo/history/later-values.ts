@@ -3,6 +3,7 @@ import { isDataError } from '../../backup/recovery/unusable-source.ts';
 import { type Ancestry, findAncestry, withHoles } from '../../backup/restore/ancestry.ts';
 import type { RestorePlan } from '../../backup/restore/restore-plan.ts';
 import { historyOf, type Reading } from './changes.ts';
+import { findStartOfEnd } from './logged-revisions.ts';
 import type { Selection } from './selection.ts';
 
 export type ValueVisitor = (key: Buffer, value: Buffer) => void;
@@ -19,7 +20,10 @@ export async function visitLaterValues(
 ): Promise<void> {
   const { archive, signal } = reading;
   const visitEnd = async (ancestry: Ancestry, from: bigint): Promise<void> => {
-    const span = { after: laterOf(from, findStartOfEnd(ancestry)), last: ancestry.head };
+    const span = {
+      after: laterOf(from, findStartOfEnd(ancestry, COMPARED_REVISIONS_MAX)),
+      last: ancestry.head,
+    };
     if (span.last <= span.after) return;
 
     try {
@@ -41,14 +45,4 @@ export async function visitLaterValues(
   if (newest.epoch.document.epoch === epoch) return;
   const fork = newest.branches.find((branch) => branch.epoch.document.epoch === epoch)?.limit;
   await visitEnd(newest, fork ?? 1n);
-}
-
-/** Counts only the revisions that the log has, because a restore skips a billion. */
-function findStartOfEnd({ runs }: Ancestry): bigint {
-  let left = COMPARED_REVISIONS_MAX;
-  for (const { after, last } of runs.toReversed()) {
-    if (last - after >= left) return last - left;
-    left -= last - after;
-  }
-  return 1n;
 }

@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
-import { earlierOf } from '../../backup/backend/revision-key.ts';
 import { isDataError } from '../../backup/recovery/unusable-source.ts';
 import { withHoles } from '../../backup/restore/ancestry.ts';
 import { historyOf } from '../history/changes.ts';
+import { findRevisionAfter } from '../history/logged-revisions.ts';
 import type { Selection } from '../history/selection.ts';
 import { withoutGeneration } from '../kubernetes/generations.ts';
 import { type ObjectKey, objectKeyOf } from '../kubernetes/keys.ts';
@@ -37,7 +37,7 @@ export async function findSecondLives(
   selection: Selection,
   revisionsMax: bigint,
 ): Promise<SecondLives> {
-  const span = { after: period.after, last: earlierOf(period.last + revisionsMax, period.ancestry.head) };
+  const span = { after: period.after, last: findRevisionAfter(period.ancestry, period.last, revisionsMax) };
   const lives = new Map<string, SecondLife>();
   if (span.last <= span.after) return { lives, problem: null };
 

@@ -19,6 +19,7 @@ import {
 } from '../history/changes.ts';
 import type { Change, Entry } from '../history/entry.ts';
 import type { History } from '../history/history.ts';
+import { findRevisionAfter } from '../history/logged-revisions.ts';
 import { type Selection, selectionOf } from '../history/selection.ts';
 import type { KubeObject } from '../kubernetes/objects.ts';
 import { storedObjectOf } from '../kubernetes/stored-objects.ts';
@@ -88,7 +89,8 @@ export async function tracePeriod(
   const end = until ?? ancestry.head;
   const period = {
     after: point.revision,
-    last: revisionsMax === null ? end : earlierOf(end, point.revision + revisionsMax),
+    last:
+      revisionsMax === null ? end : earlierOf(end, findRevisionAfter(ancestry, point.revision, revisionsMax)),
   };
   const keys = new TracedKeys(selection, period, etcdPrefixes);
   if (period.last <= period.after) return { ...period, ancestry, keys };
