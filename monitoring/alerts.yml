@@ -133,7 +133,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.slot }} of {{ $labels.framework }} is not serving.'
-          description: The cluster survives fewer failures. Run etcd-mesos status.
+          description: The cluster survives fewer failures than its size is meant for. Run etcd-mesos status.
           runbook_url: docs/troubleshoot.md#etcdmesosmemberdown
 
       - alert: EtcdMesosEtcdAlarm

@@ -165,7 +165,7 @@ async function findRangeEnd(
 
     const { before, last } = error.writes;
     guard.remark(
-      `No archiver was watching at the time of --until, which could mean any revision from ${before} to ${last}. It is taken as ${last}.`,
+      `The writes around the time of --until were archived late, so it could mean any revision from ${before} to ${last}. It is taken as ${last}.`,
     );
     return (await coveredPoint({ ...end, moment: String(last) }, known, guard)).revision;
   }

@@ -10,7 +10,7 @@ import { comparePositions, endOfEpoch, type Position, readEpochEnds } from '../r
 import { RestoreError } from '../restore/restore-error.ts';
 import { planRestore, type RestorePlan } from '../restore/restore-plan.ts';
 import type { RestoreTarget } from '../restore/restore-target.ts';
-import { ArchiveStoreError } from '../store/store-port.ts';
+import { ArchiveStoreError, isNotFound } from '../store/store-port.ts';
 import {
   describeFailedDetour,
   describeFailure,
@@ -69,6 +69,18 @@ export type SourceReport = Pick<Source, 'place' | 'spool'> & {
   readonly through?: 'scheduler';
 };
 
+interface UnusableSpool {
+  readonly spool: FoundSpool;
+  readonly location: OpenLocation;
+  readonly error: unknown;
+}
+
+interface Look extends Pick<Backups, 'failed' | 'spools'> {
+  readonly views: readonly View[];
+  readonly unusable: readonly UnusableSpool[];
+}
+
+const LOOKS_MAX = 3;
 const GROWTH_MS = 10_000;
 const POLL_MS = 500;
 
@@ -84,16 +96,15 @@ export async function openBackups(
   const { clock } = sources;
   const { onNote, signal } = control;
 
-  const { open, failed } = await lookAtLocations(sources, signal);
+  let look = await lookOnce(sources, signal);
+  // A running archiver deletes what it has stored, so the locations then reach further than they did.
+  for (let count = 1; count < LOOKS_MAX && look.unusable.some(isStoredMeanwhile); count += 1)
+    look = await lookOnce(sources, signal);
+  const { failed, spools, views, unusable } = look;
+
   // The failure of the only location is the command's own error.
   if (sources.locations.length > 1) for (const location of failed) onNote(describeFailure(location));
-
-  const mayBeFollowed = open.every(({ archive }) => isFollowed(archive));
-  const wanted = sources.spools.filter(({ isFollowers }) => mayBeFollowed || !isFollowers);
-  const spools = await Promise.all(wanted.map((spool) => readSpool(spool, open, clock, signal)));
-
-  const views: View[] = open.map((location) => ({ ...location, spool: null }));
-  views.push(...(await continueBySpools(open, spools, clock, control)));
+  for (const each of unusable) onNote(describeUnusable(each));
 
   const ends = views.flatMap((view) => view.ends);
   for (const note of spools.flatMap((spool) => describeLeftSpool(spool, ends))) onNote(note);
@@ -117,26 +128,38 @@ export async function openBackups(
   return { chosen, other, all, failed, spools, clock };
 }
 
-async function continueBySpools(
-  locations: readonly OpenLocation[],
-  spools: readonly FoundSpool[],
-  clock: Clock,
-  { onNote, signal }: ReadControl,
-): Promise<readonly View[]> {
-  const views: View[] = [];
+async function lookOnce(sources: BackupSources, signal: AbortSignal): Promise<Look> {
+  const { clock } = sources;
+  const { open, failed } = await lookAtLocations(sources, signal);
 
-  for (const location of locations) {
+  const mayBeFollowed = open.every(({ archive }) => isFollowed(archive));
+  const wanted = sources.spools.filter(({ isFollowers }) => mayBeFollowed || !isFollowers);
+  const spools = await Promise.all(wanted.map((spool) => readSpool(spool, open, clock, signal)));
+
+  const views: View[] = open.map((location) => ({ ...location, spool: null }));
+  const unusable: UnusableSpool[] = [];
+  for (const location of open) {
     for (const spool of spools) {
       try {
         const view = await layOver(location, spool, clock, signal);
         if (view !== null) views.push(view);
       } catch (error) {
         if (signal.aborted || !isFaultOfLocation(error)) throw error;
-        onNote(`the spool ${spool.directory} cannot be added to ${location.place}: ${describeError(error)}`);
+        unusable.push({ spool, location, error });
       }
     }
   }
-  return views;
+  return { failed, spools, views, unusable };
+}
+
+function isStoredMeanwhile({ error }: UnusableSpool): boolean {
+  return error instanceof Error && isNotFound(error.cause);
+}
+
+function describeUnusable(unusable: UnusableSpool): string {
+  const { spool, location, error } = unusable;
+  const reason = isStoredMeanwhile(unusable) ? 'its archiver is still storing it' : describeError(error);
+  return `the spool ${spool.directory} cannot be added to ${location.place}: ${reason}`;
 }
 
 async function examine(

@@ -52,8 +52,8 @@ export class UnwatchedTimeError extends RestoreError {
     super(
       'unreachable',
       `${timeText(atMs)} of epoch ${epoch} could mean any revision from ${before} to ${last}: ` +
-        `no archiver was watching between ${timeText(writes.earliestMs)} and ${timeText(writes.atMs)}, ` +
-        'and the writes of that period have no exact times',
+        `the writes between ${timeText(writes.earliestMs)} and ${timeText(writes.atMs)} ` +
+        'were archived late, and have no exact times',
       {
         hint: sentences`Specify a revision instead of the time: ${before} is the last before these writes, and ${last} has them all. \`${list}\` lists them.`,
       },

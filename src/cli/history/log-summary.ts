@@ -126,7 +126,7 @@ async function* jsonOf(
 function unwatchedText(fromMs: number, { toMs, first, last }: UnwatchedSpan): string {
   return (
     `-- Revisions ${first} to ${last} were written ${writeTimeText({ earliestMs: fromMs, atMs: toMs })},\n` +
-    '-- while no archiver was watching. Deletions that belong together may be listed one by one.\n'
+    '-- and archived late. None is missing, but deletions that belong together may be listed one by one.\n'
   );
 }
 

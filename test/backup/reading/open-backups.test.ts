@@ -1,5 +1,7 @@
+import { rmSync } from 'node:fs';
 import { expect, type TestContext, test } from 'vitest';
 import { type Backups, openBackups } from '../../../src/backup/reading/open-backups.ts';
+import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
 import { findBackupSources } from '../../../src/install/setup/backup-sources.ts';
 import { TwoLocations, timeOf, type WrittenEpoch } from '../../cli/two-locations.ts';
 import { never, sampleRevisions, sampleWriter } from '../sample-log.ts';
@@ -43,4 +45,48 @@ test('an undo does without the spool if the location grows, so that it sees late
   });
 
   expect(chosen.spool).toBeNull();
+});
+
+test('a spool that is stored while it is opened costs no write, and needs no note', async (context) => {
+  const site = new TwoLocations(context, 'follower', {
+    'archive-copy': 'none',
+    'archive-copy-key-file': undefined,
+  });
+  const written = await site.write('first', 20);
+  await site.spool('state', written, 21, 25);
+  const given = {
+    config: site.path('config'),
+    archive: site.path('first'),
+    keyFile: site.path('config/first.key'),
+  };
+  const sources = await findBackupSources(given, true);
+
+  const storeSpool = async (): Promise<void> => {
+    const log = await sampleWriter(written, 2);
+    await log.write({ atMs: timeOf(1, 25), leases: [], revisions: sampleRevisions(21n, 25n) });
+    await log.close();
+    rmSync(site.path('state/spool'), { recursive: true });
+  };
+  let reads = 0;
+  const spools = sources.spools.map((spool) => ({
+    ...spool,
+    open: async (signal: AbortSignal): Promise<ArchiveStore | null> => {
+      const store = await spool.open(signal);
+      if (store === null) return null;
+
+      const read: ArchiveStore['read'] = async function* (key, options) {
+        reads += 1;
+        if (reads === 2) await storeSpool();
+        yield* store.read(key, options);
+      };
+      return { ...store, read };
+    },
+  }));
+
+  const notes: string[] = [];
+  const control = { onNote: (note: string) => notes.push(note), signal: never };
+  const { chosen } = await openBackups({ ...sources, spools }, { moments: [] }, control);
+
+  expect(notes).toEqual([]);
+  expect(chosen).toMatchObject({ spool: null, ends: [{ revision: 25n }] });
 });
