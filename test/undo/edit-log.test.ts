@@ -6,6 +6,7 @@ import { Fields } from '../../src/undo/kubernetes/fields.ts';
 import { objectKeyOf } from '../../src/undo/kubernetes/keys.ts';
 import { EditLog } from '../../src/undo/summary/edit-log.ts';
 import { isEdit } from '../../src/undo/summary/edits.ts';
+import { nested } from './kube-values.ts';
 
 /* The `managedFields` here are as kube-apiserver 1.34 writes them. */
 
@@ -125,6 +126,19 @@ test('of an owned object, only the changes by other programs than its operator a
   ];
 
   expect(await editsOf('deployments/shop/web', values)).toEqual(['kubectl-edit spec.replicas']);
+});
+
+test('a value that is too deep is named, and the later edits of its object are compared again', async () => {
+  const withSpec = (spec: string, agoS: number): Buffer =>
+    Buffer.from(String(value({}, [entry('kubectl', agoS, {})])).replace('"spec":{}', `"spec":${spec}`));
+  const specs = ['{}', nested(10_000), '{"a":1}', '{"a":2}'];
+
+  expect(
+    await editsOf(
+      'example.com/things/shop/a',
+      specs.map((spec, at) => withSpec(spec, 9 - at)),
+    ),
+  ).toEqual([expect.stringContaining('200 levels'), expect.stringContaining('200 levels'), 'kubectl spec.a']);
 });
 
 test('a write that cannot be judged without a key is reported', async () => {

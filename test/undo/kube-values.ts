@@ -29,3 +29,7 @@ export const encrypted = (text: string, key = 'one'): string => `k8s:enc:aescbc:
 
 export const helmRelease = (status: string): string =>
   object('release', [], {}, { labels: { owner: 'helm', status } });
+
+/** JSON text with so many levels. */
+export const nested = (depth: number, open = '{"a":', close = '}'): string =>
+  `${open.repeat(depth)}1${close.repeat(depth)}`;

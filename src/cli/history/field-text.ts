@@ -1,10 +1,15 @@
 import { bytesText, printable, printableJson } from '../../base/printable-text.ts';
+import { TOO_DEEP } from '../../undo/kubernetes/decode.ts';
 import { type Json, jsonText, keepDigits } from '../../undo/kubernetes/exact-json.ts';
 import type { FieldChange, ObjectChanges, PathStep } from '../../undo/kubernetes/field-changes.ts';
 
 /* The fields in which two values of an object differ. Values are shown only on request, because they may be secrets. */
 
-const PARTIAL = 'perhaps fields that this release does not know';
+/** Says what was not compared. */
+function doubtsOf({ isPartial, isTooDeep }: ObjectChanges): string[] {
+  if (isTooDeep === true) return [`unknown fields, because a value ${TOO_DEEP}`];
+  return isPartial ? ['perhaps fields that this release does not know'] : [];
+}
 
 /** Such as `spec.containers[0].image` or `metadata.labels["example.com/team"]`. */
 function pathText(path: readonly PathStep[]): string {
@@ -32,15 +37,15 @@ function changeText({ path, before, after }: FieldChange): string {
 }
 
 /** One line for each field, and with values further ones for a text of several lines. */
-export function fieldLines({ fields, isPartial }: ObjectChanges, showsValues: boolean): string[] {
-  const lines = fields.flatMap((field) => {
+export function fieldLines(changes: ObjectChanges, showsValues: boolean): string[] {
+  const lines = changes.fields.flatMap((field) => {
     const { path, before, after } = field;
     if (!showsValues) return nameText(field);
 
     const isFile = typeof before === 'string' && typeof after === 'string' && (before + after).includes('\n');
     return isFile ? [`${pathText(path)}:`, ...changedLines(before, after)] : changeText(field);
   });
-  return isPartial ? [...lines, PARTIAL] : lines;
+  return [...lines, ...doubtsOf(changes)];
 }
 
 /** The lines from the first that differs to the last. */
@@ -62,14 +67,11 @@ function changedLines(before: string, after: string): string[] {
 }
 
 /** The fields on one line. */
-export function fieldsText(
-  { fields, isPartial }: ObjectChanges,
-  showsValues: boolean,
-  namesMax: number,
-): string {
+export function fieldsText(changes: ObjectChanges, showsValues: boolean, namesMax: number): string {
+  const { fields } = changes;
   const parts = fields.slice(0, namesMax).map(showsValues ? changeText : nameText);
   if (fields.length > namesMax) parts.push(`and ${fields.length - namesMax} more`);
-  return (isPartial ? [...parts, PARTIAL] : parts).join(', ');
+  return [...parts, ...doubtsOf(changes)].join(', ');
 }
 
 /** The members of a row in `--json`. */

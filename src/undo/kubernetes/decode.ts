@@ -1,7 +1,7 @@
 import type { Entry } from '../history/entry.ts';
 import { isProtobuf, openEnvelope } from './api-types.ts';
 import { type Decryption, decrypt } from './decryption.ts';
-import { isJsonObject, type JsonObject, parseJson } from './exact-json.ts';
+import { DEPTH_MAX, DepthError, isJsonObject, type JsonObject, parseJson } from './exact-json.ts';
 import { encryptionKeyOf } from './key-names.ts';
 import { messageJson } from './protobuf-json.ts';
 import { asServed, inStableVersion } from './served-version.ts';
@@ -22,6 +22,8 @@ export interface Undecoded {
 
 export type Stored = Pick<Entry, 'key' | 'value'>;
 
+export const TOO_DEEP = `is nested more than ${DEPTH_MAX} levels deep`;
+
 const CBOR = Buffer.of(0xd9, 0xd9, 0xf7);
 
 /** The object lacks its `resourceVersion`, which is etcd's revision. */
@@ -39,8 +41,10 @@ export function decodeObject(entry: Stored, decryption: Decryption | null): Deco
 /** Returns the stored value itself unless a key opens it. */
 export function plainValueOf(entry: Stored, decryption: Decryption | null): Buffer {
   // `aescbc` does not notice a wrong key.
-  for (const plain of decryption === null ? [] : decrypt(entry, decryption))
-    if ('object' in decodePlain(plain)) return plain;
+  for (const plain of decryption === null ? [] : decrypt(entry, decryption)) {
+    const result = decodePlain(plain);
+    if ('object' in result || result.problem === TOO_DEEP) return plain;
+  }
   return entry.value;
 }
 
@@ -54,8 +58,8 @@ function decodePlain(value: Buffer): DecodedObject | Undecoded {
   let object: JsonObject | null;
   try {
     object = isProtobuf(value) ? readProtobuf(value, unknown) : readJson(value);
-  } catch {
-    return refuse('is truncated or malformed');
+  } catch (error) {
+    return refuse(error instanceof DepthError ? TOO_DEEP : 'is truncated or malformed');
   }
 
   if (object === null || !isJsonObject(object['metadata'])) return refuse('is not a Kubernetes object');

@@ -8,7 +8,7 @@ import {
   PROTOBUF,
   RAW_NUMBER,
 } from './api-types.ts';
-import { keepDigits, rawJson } from './exact-json.ts';
+import { isTooDeep, keepDigits, rawJson } from './exact-json.ts';
 import { Fields } from './fields.ts';
 
 /* Changes fields of a stored object in protobuf or JSON. Every other field keeps its bytes and its place. */
@@ -127,7 +127,7 @@ function editJson(text: string, path: readonly string[], edit: Edit): string {
 
   const parts = splitAtCommas(body);
   const changed = head.endsWith('[')
-    ? parts.map((item) => editJson(item, path, edit))
+    ? parts.map((item) => (item.trimStart().startsWith('{') ? editJson(item, path, edit) : item))
     : editMembers(parts, path, edit);
   return `${head}${changed.join(',')}${tail}`;
 }
@@ -151,8 +151,10 @@ function editMembers(
   return changed === undefined ? members.toSpliced(index, 1) : members.with(index, label + changed);
 }
 
-/** `undefined` stands for a field that is absent. */
+/** `undefined` stands for a field that is absent. One that is too deep stays as it is. */
 function changeJson(text: string | undefined, edit: Edit): string | undefined {
+  if (isTooDeep(JSON.parse(text ?? 'null'))) return text;
+
   const stored: unknown = JSON.parse(Buffer.from(text ?? 'null', 'latin1').toString(), keepDigits);
   const values = [stored ?? []].flat();
   const changed = edit.change(values, NO_TYPE);

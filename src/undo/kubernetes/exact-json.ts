@@ -24,10 +24,25 @@ export function integerOf(value: bigint): number | bigint {
   return Number.isSafeInteger(Number(value)) ? Number(value) : value;
 }
 
-/** Throws a `SyntaxError`, whose message may quote the text. */
+/** kube-apiserver accepts 10,000 levels. Whatever recurses overflows the stack long before that, and YAML at 1,000. */
+export const DEPTH_MAX = 200;
+
+export class DepthError extends Error {}
+
+export function isTooDeep(value: unknown, levels = DEPTH_MAX): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  if (levels === 0) return true;
+
+  for (const inner of Object.values(value)) if (isTooDeep(inner, levels - 1)) return true;
+  return false;
+}
+
+/** Throws a {@link DepthError}, or a `SyntaxError`, whose message may quote the text. */
 export function parseJson(text: string): Json {
-  // A reviver makes parsing several times slower.
-  if (!/\d{16}/.test(text)) return JSON.parse(text) as Json;
+  // Without a reviver, parsing does not recurse, and is several times faster.
+  const rounded = JSON.parse(text) as Json;
+  if (isTooDeep(rounded)) throw new DepthError();
+  if (!/\d{16}/.test(text)) return rounded;
 
   return JSON.parse(text, (_name, value: unknown, context?: { readonly source?: string }) =>
     /^-?\d{16,}$/.test(context?.source ?? '') ? integerOf(BigInt(context?.source ?? '')) : value,

@@ -1,5 +1,5 @@
 import { BOOKKEEPING_ANNOTATIONS } from './authorship.ts';
-import { decodeObject, type Stored } from './decode.ts';
+import { decodeObject, type Stored, TOO_DEEP } from './decode.ts';
 import type { Decryption } from './decryption.ts';
 import { isJsonObject, type Json, type JsonObject, jsonText, objectsAt } from './exact-json.ts';
 
@@ -17,8 +17,9 @@ export interface FieldChange {
 
 export interface ObjectChanges {
   readonly fields: readonly FieldChange[];
-  /** Whether a value has fields that our table lacks. They were not compared. */
+  /** Whether fields were not compared, because our table lacks them, or because of `isTooDeep`. */
   readonly isPartial: boolean;
+  readonly isTooDeep?: true;
 }
 
 const BOOKKEEPING = ['managedFields', 'resourceVersion', 'generation'];
@@ -35,6 +36,8 @@ export function compareObjects(
   const absent = { object: {}, unknownFields: [] };
   const one = before === null ? absent : decodeObject(before, decryption);
   const other = after === null ? absent : decodeObject(after, decryption);
+  if ([one, other].some((each) => 'problem' in each && each.problem === TOO_DEEP))
+    return { fields: [], isPartial: true, isTooDeep: true };
   if ('problem' in one || 'problem' in other) return null;
 
   const unknown = [...one.unknownFields, ...other.unknownFields];

@@ -4,6 +4,7 @@ import { decodeFields, FieldCursor } from '../../etcd/protobuf.ts';
 import { bufferOf } from '../history/entry.ts';
 import { RecentMap } from '../history/recent-map.ts';
 import { type ApiStep, type ApiType, isProtobuf, NO_TYPE, openEnvelope } from './api-types.ts';
+import { isTooDeep } from './exact-json.ts';
 
 const OPENING_BRACE = 0x7b;
 
@@ -69,12 +70,12 @@ export class Fields {
     return Number.isNaN(ms) ? null : ms;
   }
 
-  /** Continues a checksum with all fields but some. */
+  /** Continues a checksum with all fields but some. JSON that is too deep adds nothing. */
   checksum(earlier: number, without: readonly string[] = []): number {
     const node = this.#node;
     if (!(node instanceof Uint8Array)) {
       const kept = Object.entries(node ?? {}).filter(([name]) => !without.includes(name));
-      return kept.length === 0 ? earlier : crc32(JSON.stringify(kept), earlier);
+      return kept.length === 0 || isTooDeep(node) ? earlier : crc32(JSON.stringify(kept), earlier);
     }
     if (without.length === 0) return crc32(node, earlier);
 
@@ -111,8 +112,10 @@ function stepsOf(path: string): readonly string[] {
   return steps;
 }
 
+/** A custom object can have anything where a scalar is expected, and `String` throws for some of that. */
 export function textOf(node: unknown): string {
-  return node instanceof Uint8Array ? bufferOf(node).toString() : String(node);
+  if (node instanceof Uint8Array) return bufferOf(node).toString();
+  return typeof node === 'object' ? '' : String(node);
 }
 
 /** Stepping through a message for each field costs less than making objects of all its fields once. */
