@@ -3,6 +3,7 @@ import { awaitRevision } from './archive-guard.ts';
 import type { PastKeys } from './history/keys-at.ts';
 import { namedBy, type Selection, selectionOf } from './history/selection.ts';
 import type { ControlledPods } from './kubernetes/controlled-pods.ts';
+import { findChangingReleases } from './kubernetes/helm-releases.ts';
 import { type Cause, isFailure, type Step } from './kubernetes/misfits.ts';
 import type { ObjectName } from './kubernetes/names.ts';
 import type { StoredObject } from './kubernetes/stored-objects.ts';
@@ -53,11 +54,17 @@ export async function readFindings(
   const past = await state.keys(selection);
   const unknownNames = await checkPast(selected, past);
 
+  const changingReleases =
+    request.overwrite || request.prune
+      ? await findChangingReleases(past, etcdPrefixes, request.decryption ?? null)
+      : new Set<string>();
   const wanted =
     log === null
       ? keysWithoutLog(past, selection)
       : await findWantedKeys(traceOptions(log, selection, etcdPrefixes), past, request, namedBy(scope));
-  const comparison = await compare({ selected, wanted, stopped, client, writes }).finally(wanted.close);
+  const comparison = await compare({ selected, wanted, stopped, changingReleases, client, writes }).finally(
+    wanted.close,
+  );
   await checkExceptions(selected, past);
 
   const { steps, unwritten, excepted } = comparison;

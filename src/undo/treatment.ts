@@ -21,6 +21,8 @@ export type Treatment =
   | 'leaseEnded'
   /** Kubernetes was already deleting the object at the chosen moment. */
   | 'terminating'
+  /** The key is Helm's record of a release that it was changing at the chosen moment. */
+  | 'helmUnfinished'
   /** Kubernetes is deleting the object now, and neither `overwrite` nor `deletions` is set. */
   | 'marked'
   /** Kubernetes is deleting the pod now. Its kubelet would stop it even without the mark. */

@@ -1,7 +1,9 @@
 import { writeTimeText } from '../../backup/restore/restore-target.ts';
 import { printable } from '../../base/printable-text.ts';
+import { lineOf } from '../../base/shell-quote.ts';
 import { objectText } from '../../undo/kubernetes/names.ts';
 import type { LoggedEdit } from '../../undo/summary/edit-log.ts';
+import type { ReleaseChange } from '../../undo/summary/release-changes.ts';
 import { fieldsJson, fieldsText } from './field-text.ts';
 import { argumentOf } from './summary-json.ts';
 
@@ -12,12 +14,14 @@ const OBJECT_COLUMNS = 32;
 const MANAGER_COLUMNS = 16;
 
 export function editLine(edit: LoggedEdit, showsValues: boolean): string {
+  const { object, release } = edit;
+  const name = release === undefined ? objectText(object) : `release ${object.namespace}/${release.name}`;
   const columns = [
     writeTimeText(edit),
     String(edit.revision).padStart(10),
-    printable(objectText(edit.object)).padEnd(OBJECT_COLUMNS),
+    printable(name).padEnd(OBJECT_COLUMNS),
     printable(edit.manager ?? '-').padEnd(MANAGER_COLUMNS),
-    whatText(edit, showsValues),
+    release === undefined ? whatText(edit, showsValues) : releaseText(release, rollbackCommand(edit)),
   ];
   return `${columns.join('  ')}\n`;
 }
@@ -32,8 +36,25 @@ function whatText({ change, changes, isPutBack }: LoggedEdit, showsValues: boole
   return isPutBack ? `back to an earlier value: ${fields}` : fields;
 }
 
+function releaseText({ operation, version, previous }: ReleaseChange, rollback: string | null): string {
+  const what = `${operation ?? 'encrypted record'}, version ${version}`;
+  if (rollback === null) return what;
+
+  const condition = operation === null ? `, unless version ${previous} had failed` : '';
+  return `${what}. To go back${condition}: ${printable(rollback)}`;
+}
+
+function rollbackCommand({ object, release }: LoggedEdit): string | null {
+  if (release?.previous == null || object.namespace === null) return null;
+
+  // Helm looks for its records in Secrets unless it is told otherwise.
+  const driver = object.resource === 'configmaps' ? 'HELM_DRIVER=configmap ' : '';
+  const words = ['helm', 'rollback', release.name, String(release.previous), '--namespace', object.namespace];
+  return driver + lineOf(words);
+}
+
 export function editJson(edit: LoggedEdit, showsValues: boolean): object {
-  const { kind, change, atMs, earliestMs, object, manager, isPutBack } = edit;
+  const { kind, change, atMs, earliestMs, object, manager, isPutBack, release } = edit;
   return {
     kind,
     change,
@@ -44,6 +65,7 @@ export function editJson(edit: LoggedEdit, showsValues: boolean): object {
     object: argumentOf(object),
     manager,
     putBack: isPutBack,
+    ...(release && { release, command: rollbackCommand(edit) }),
     ...fieldsJson(edit.changes, showsValues),
   };
 }

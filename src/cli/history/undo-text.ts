@@ -40,6 +40,8 @@ const PLANNED: Readonly<Record<Treatment, string>> = {
   changedLater: 'changed after --until, and left as they are',
   leaseEnded: 'left out, because their lease has ended (see --include-expired)',
   terminating: 'left out, because Kubernetes was already deleting them (choose an earlier --to)',
+  helmUnfinished:
+    'left out, because Helm was changing the release then (choose an earlier --to, or helm rollback)',
   notArchived: 'NOT reverted or deleted, because only missing keys can come back',
   unsafe: 'LEFT OUT, because they do not fit the cluster as it is now (see below)',
   excepted: 'left out by --except, or because they cannot do without such a key',
@@ -76,6 +78,7 @@ const NOT_BACK: readonly Treatment[] = [
   'markedPod',
   'leaseEnded',
   'terminating',
+  'helmUnfinished',
   'excepted',
 ];
 const ONLY_COUNTED: readonly Outcome[] = ['bringBack', 'revert', 'prune', 'unsafe', 'deletedAgain'];

@@ -79,19 +79,24 @@ function readObject(key: ObjectKey, stored: Fields, metadata: Fields, uid: strin
     digest: null,
     encryptionKey: 'identity',
     isTerminating: metadata.each('deletionTimestamp').length > 0,
-    helmStatus: helmReleaseOf(key) === null ? null : readHelmStatus(metadata),
+    helmStatus: helmReleaseOf(key) === null ? null : readHelmMark(stored),
     references,
     marks: [uid, ...versions],
     holds,
   };
 }
 
-function readHelmStatus(metadata: Fields): KubeObject['helmStatus'] {
-  // Labels are an object in JSON, and a list of pairs in protobuf.
-  const [status] = metadata
-    .each('labels')
-    .flatMap((label) => label.texts(label.texts('key').includes('status') ? 'value' : 'status'));
+function readHelmMark(record: Fields): KubeObject['helmStatus'] {
+  const status = readHelmStatus(record);
   return HELM_MARKS.find((mark) => mark === status) ?? null;
+}
+
+export function readHelmStatus(record: Fields): string | null {
+  // Labels are an object in JSON, and a list of pairs in protobuf.
+  const [status = null] = record
+    .each('metadata.labels')
+    .flatMap((label) => label.texts(label.texts('key').includes('status') ? 'value' : 'status'));
+  return status;
 }
 
 /** Reads more from a value than a {@link KubeObject} has. Returns `null` if that part is malformed. */

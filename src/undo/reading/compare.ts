@@ -2,10 +2,13 @@ import type { UndoClient } from '../../etcd/undo-port.ts';
 import { changeOf, type Entry, type Pair, pairsOf } from '../history/entry.ts';
 import { namedBy } from '../history/selection.ts';
 import { countKey, type KeyCount } from '../key-counts.ts';
+import type { Decryption } from '../kubernetes/decryption.ts';
 import { isReconciledAgain, withoutGeneration, withTemplateGeneration } from '../kubernetes/generations.ts';
+import { readHelmRecord } from '../kubernetes/helm-releases.ts';
 import type { Step } from '../kubernetes/misfits.ts';
 import { hasOwner, isMarked } from '../kubernetes/objects.ts';
 import { type Reach, type StoredObject, storedObjectOf } from '../kubernetes/stored-objects.ts';
+import { helmReleaseOf } from '../kubernetes/types.ts';
 import { disownedClaim, withPresentStatus } from '../kubernetes/unmarked-value.ts';
 import type { PlannedWrites } from '../planned-writes.ts';
 import type { Selected } from '../select.ts';
@@ -46,6 +49,8 @@ interface CompareOptions {
   readonly selected: Selected;
   readonly wanted: WantedKeys;
   readonly stopped: ReadonlySet<string>;
+  /** The releases that Helm was changing at the point. */
+  readonly changingReleases: ReadonlySet<string>;
   readonly client: UndoClient;
   /** Gets every write that may be made. */
   readonly writes: PlannedWrites;
@@ -61,12 +66,14 @@ export async function compare({
   selected,
   wanted,
   stopped,
+  changingReleases,
   client,
   writes,
 }: CompareOptions): Promise<Comparison> {
   const { request, scope, exceptions, state, etcdPrefixes, whyOnlyMissing } = selected;
   const { until, deletions } = wanted;
   const choices: Choices = { overwrite: request.overwrite, prune: request.prune, until, deletions, stopped };
+  const decryption = request.decryption ?? null;
   const comparison: Comparison = {
     treatments: new Map(),
     withoutLease: new Map(),
@@ -75,7 +82,7 @@ export async function compare({
     unwritten: [],
     recreated: [],
     excepted: [],
-    fields: new ChangedFields(request.decryption ?? null),
+    fields: new ChangedFields(decryption),
   };
   const isAlive = leaseCheck(client, state.signal);
   const isNamed = namedBy(scope);
@@ -101,6 +108,8 @@ export async function compare({
       if (followsItsOwner(difference, selected.reach) && !isNamed(key)) treatment = 'controlled';
       else if (whyOnlyMissing !== null && after !== null) treatment = 'notArchived';
       else if (difference.wanted?.isTerminating === true) treatment = 'terminating';
+      else if (writesUnfinished(difference, decryption)) treatment = 'helmUnfinished';
+      else if (changesRecordOf(changingReleases, difference) && !isNamed(key)) treatment = 'helmUnfinished';
       else if (hasEnded && !request.expired) treatment = 'leaseEnded';
     }
 
@@ -171,6 +180,16 @@ function followsItsOwner({ wanted, found }: Difference, reach: Reach | null): bo
   if (found === null || found.uid !== wanted?.uid || isMarked(found)) return false;
   if (found.resource === 'endpointslices') return hasOwner(found) || !found.isReadable;
   return reach === 'owned' && hasOwner(found);
+}
+
+function writesUnfinished({ before, wanted }: Difference, decryption: Decryption | null): boolean {
+  const record = before && wanted && readHelmRecord(wanted, before, decryption);
+  return record !== null && record.operation !== null;
+}
+
+/** A release's present records fit each other. With only some of them taken back, Helm's history would be wrong. */
+function changesRecordOf(releases: ReadonlySet<string>, { found }: Difference): boolean {
+  return found !== null && releases.has(helmReleaseOf(found) ?? '');
 }
 
 /** What an earlier undo has put back counts only if the operator has asked to overwrite. */

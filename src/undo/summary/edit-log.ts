@@ -15,11 +15,13 @@ import { decodeObject, plainValueOf } from '../kubernetes/decode.ts';
 import type { Decryption } from '../kubernetes/decryption.ts';
 import { isJsonObject, type Json, type JsonObject, objectsAt } from '../kubernetes/exact-json.ts';
 import { compareObjects, type FieldChange, type ObjectChanges } from '../kubernetes/field-changes.ts';
+import { type HelmRecord, readHelmRecord } from '../kubernetes/helm-releases.ts';
 import { type ObjectKey, objectKeyOf } from '../kubernetes/keys.ts';
 import { controllerOf, managerOf } from '../kubernetes/managers.ts';
 import { hasOwner, objectOf, readFrom } from '../kubernetes/objects.ts';
-import { NODES } from '../kubernetes/types.ts';
+import { helmReleaseOf, NODES } from '../kubernetes/types.ts';
 import { isEdit, isEditable, isMadeBySystem, SKEW_MS } from './edits.ts';
+import { type ReleaseChange, ReleaseChanges } from './release-changes.ts';
 
 /** A change that a person or a deployment tool has made. */
 export interface LoggedEdit extends Moment {
@@ -33,6 +35,8 @@ export interface LoggedEdit extends Moment {
   readonly changes: ObjectChanges | null;
   /** Whether the value is an earlier one, as an undo writes it. Its `managedFields` then name an earlier program. */
   readonly isPutBack: boolean;
+  /** Set if the object is Helm's record of a release. The edits of the release's objects follow. */
+  readonly release?: ReleaseChange;
 }
 
 export interface EditLogOptions {
@@ -57,13 +61,15 @@ interface Known {
   readonly record: number;
 }
 
-type Finding = Pick<LoggedEdit, 'change'> & Partial<Pick<LoggedEdit, 'manager' | 'changes' | 'isPutBack'>>;
+type Finding = Pick<LoggedEdit, 'change'> &
+  Partial<Pick<LoggedEdit, 'manager' | 'changes' | 'isPutBack' | 'release'>>;
 
 const MADE_IN_BULK = ['pods', 'replicasets', 'controllerrevisions', 'jobs'];
 
 /** Narrows a selection to the keys that can have edits, which few writes are of. */
 export function editableIn(selection: Selection, etcdPrefixes: readonly string[]): Selection {
-  const isWanted = (object: ObjectKey | null): boolean => object !== null && isEditable(object);
+  const isWanted = (object: ObjectKey | null): boolean =>
+    object !== null && (isEditable(object) || helmReleaseOf(object) !== null);
   return { ...selection, has: (key) => selection.has(key) && isWanted(objectKeyOf(key, etcdPrefixes)) };
 }
 
@@ -72,6 +78,7 @@ export class EditLog {
   readonly #options: EditLogOptions;
   /** `null` stands for an object whose writes are no edits. */
   readonly #known = new Map<string, Known | null>();
+  readonly #releases = new ReleaseChanges();
 
   constructor(options: EditLogOptions) {
     this.#options = options;
@@ -112,9 +119,15 @@ export class EditLog {
 
   async #load(revision: bigint): Promise<void> {
     this.#known.clear();
+    this.#releases.clear();
+
     for await (const entry of this.#options.keysAt(revision)) {
       const object = objectKeyOf(entry.key, this.#options.etcdPrefixes);
-      if (object !== null) await this.#remember(object, plainValueOf(entry, this.#options.decryption));
+      if (object === null) continue;
+
+      const record = readHelmRecord(object, entry, this.#options.decryption);
+      if (record === null) await this.#remember(object, plainValueOf(entry, this.#options.decryption));
+      else this.#releases.note(record, 'changed');
     }
   }
 
@@ -146,7 +159,23 @@ export class EditLog {
     return known;
   }
 
+  #judgeRelease(record: HelmRecord, event: KeyChange): Finding | null {
+    if (record.status === null && event.change !== 'deleted') this.#options.onEncrypted?.();
+
+    const release = this.#releases.note(record, event.change);
+    return (
+      release && {
+        change: release.operation === 'uninstall' ? 'marked' : 'created',
+        manager: 'helm',
+        release,
+      }
+    );
+  }
+
   async #judge(object: ObjectKey, event: KeyChange, now: Moment): Promise<Finding | null> {
+    const record = readHelmRecord(object, event, this.#options.decryption);
+    if (record !== null) return this.#judgeRelease(record, event);
+
     const earlier = this.#known.get(object.key);
     if (event.change === 'deleted') {
       this.#known.delete(object.key);
