@@ -10,6 +10,7 @@ export interface Manifest {
 export const ODD_TEXTS: Readonly<Record<string, string>> = Object.fromEntries(
   [
     ...['no', 'on', 'y', '~', '', '0644', '0o17', '1e3', '1_000', '1:30', '2027-01-05', '=', '<<', '.inf'],
+    ...['0X1F', '0B1', '0O7', '-0o17', '0b-1', '1e1_0', '+_1', ' \n', '\n  \n'],
     ...[' lead', 'two\nlines\n\n', '\n indented', 'tab\t\r\n', '--- \n...', '# a', '\u001b[2J\0\u009b'],
     ...['\u202eabc\u2028\ufeff', 'ü😀\u{e0041}'],
   ].map((text, index) => [index === 0 ? '__proto__' : String(index), text]),

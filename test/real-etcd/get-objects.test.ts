@@ -44,6 +44,7 @@ async function snapshotOf(context: TestContext, values: Readonly<Record<string, 
 test('what cannot be shown is named, and the other objects are printed', async (context) => {
   const { get } = await snapshotOf(context, {
     'configmaps/shop/cut': stored('ConfigMap', 'cut').subarray(0, -2),
+    'configmaps/shop/deep': custom('shop', `${'['.repeat(9_000)}1234567890123456${']'.repeat(9_000)}`),
     'configmaps/shop/foreign': 'hunter2',
     'configmaps/shop/half': '{"kind":"hunter2',
     'configmaps/shop/newer': stored('ConfigMap', 'newer', [99, 'hunter2']),
@@ -59,7 +60,7 @@ test('what cannot be shown is named, and the other objects are printed', async (
     items: [{ metadata: { name: 'newer' } }, { metadata: { name: 'sound' } }, { kind: 'Novelty' }],
   });
   expect(stderr.replaceAll(/\s+/g, ' ')).toMatch(
-    /cut .*truncated.*foreign .*not a Kubernetes.*half .*truncated.*newer .*#99.*one .*#2.*db .*KMS/,
+    /cut .*truncated.*deep .*200 levels.*foreign .*not a Kubernetes.*half .*truncated.*newer .*#99.*one .*#2.*db .*KMS/,
   );
   expect(stdout + stderr).not.toContain('hunter2');
 
@@ -115,6 +116,36 @@ test('an export has the service accounts first, and no record that leads Helm to
     kind: 'ConfigMap',
     metadata: { name: 'owned' },
   });
+});
+
+test('an export names what it leaves out, and a named volume cannot erase its disk', async (context) => {
+  const object = (type: string, rest: object): string => {
+    const [apiVersion, kind] = type.split(' ');
+    return JSON.stringify({ apiVersion, kind, metadata: { name: 'a' }, ...rest });
+  };
+  const { get } = await snapshotOf(context, {
+    'other/masterleases/10.0.0.1': '',
+    'other/jobs/shop/done': object('batch/v1 Job', { status: { succeeded: 1 } }),
+    'other/persistentvolumes/disk': object('v1 PersistentVolume', {
+      spec: { persistentVolumeReclaimPolicy: 'Delete' },
+    }),
+    'other/pods/shop/busy': object('v1 Pod', { spec: { ephemeralContainers: [{ name: 'debugger' }] } }),
+  });
+
+  const all = await get('--prefix /registry/other/ --export');
+  expect(parse(all.stdout)).toMatchObject({ items: [{ kind: 'Pod', spec: {} }] });
+  expect(all.stdout).not.toContain('debugger');
+  expect(all.stderr).toMatch(
+    /finished.*job shop\/done.*storage.*persistentvolume disk.*RUN.*pod shop\/busy/s,
+  );
+
+  const named = await get('pv/disk --export');
+  expect(parse(named.stdout)).toMatchObject({ spec: { persistentVolumeReclaimPolicy: 'Retain' } });
+  expect(named.stderr).toMatch(/WARNING.*persistentvolume disk/s);
+
+  const misplaced = await get('--prefix /registry/other/ --etcd-prefix /third --export');
+  expect(parse(misplaced.stdout)).toMatchObject({ items: [] });
+  expect(misplaced).toMatchObject({ code: 1, stderr: expect.stringContaining('3 objects') });
 });
 
 test('a mistaken encryption configuration is refused, and not quoted', async (context) => {

@@ -5,10 +5,11 @@ import type { GivenScope } from '../../undo/history/history.ts';
 import { decodeObject } from '../../undo/kubernetes/decode.ts';
 import type { Decryption } from '../../undo/kubernetes/decryption.ts';
 import { type JsonObject, objectsAt } from '../../undo/kubernetes/exact-json.ts';
-import { comesFirst, isHelmRecord, isMadeByCluster, removeAssigned } from '../../undo/kubernetes/export.ts';
+import { comesFirst } from '../../undo/kubernetes/export.ts';
 import { objectKeyOf } from '../../undo/kubernetes/keys.ts';
 import { keyText } from '../../undo/kubernetes/names.ts';
 import { DECRYPTION_ADVICE, readDecryption } from './decryption-flag.ts';
+import { exported, type FoundObject } from './exported-objects.ts';
 import type { GetFlags, ObjectFlags, ObjectFormatName } from './history-flags.ts';
 import { OBJECT_FORMAT, type ObjectFormat } from './object-formats.ts';
 import { remarkOnAbsent, type SelectedKeys, withSelectedKeys } from './selected-keys.ts';
@@ -33,8 +34,9 @@ export async function printObjects(
     const print = namesOne && keys.count <= 1 ? singleIn : listIn;
 
     const entries = flags.export === true ? inOrderOfApplying(selected) : keys;
-    const objects = shown(decoded(entries, selected, decryption), flags);
-    await printAll(print(OBJECT_FORMAT[name], flags.export === true ? exported(objects, selected) : objects));
+    const found = decoded(entries, selected, decryption);
+    const objects = flags.export === true ? exported(found, selected) : shown(found, flags);
+    await printAll(print(OBJECT_FORMAT[name], objects));
 
     if (scope.kind !== 'object' && keys.count === 0) remark(`Nothing matches at ${point}.`);
     if ((await remarkOnAbsent(selected)) || (namesOne && keys.count === 0)) process.exitCode = 1;
@@ -55,7 +57,7 @@ async function* decoded(
   entries: AsyncIterable<Entry>,
   { scope, etcdPrefixes }: SelectedKeys,
   decryption: Decryption | null,
-): AsyncGenerator<JsonObject> {
+): AsyncGenerator<FoundObject> {
   let problems = 0;
   let needsKeys = false;
   const report = (key: Buffer, problem: string): void => {
@@ -80,7 +82,7 @@ async function* decoded(
       report(entry.key, `lacks fields that this release does not know: ${result.unknownFields.join(', ')}`);
     for (const metadata of objectsAt(result.object, 'metadata'))
       metadata['resourceVersion'] = String(entry.modRevision);
-    yield result.object;
+    yield { key: objectKeyOf(entry.key, etcdPrefixes), object: result.object };
   }
 
   if (problems > NAMED_MAX)
@@ -88,49 +90,12 @@ async function* decoded(
   if (needsKeys) remark(DECRYPTION_ADVICE);
 }
 
-async function* shown(objects: AsyncIterable<JsonObject>, flags: ObjectFlags): AsyncGenerator<JsonObject> {
-  // An export needs them to tell what the cluster has assigned, and then removes them.
-  const keepsManagers = flags.showManagedFields === true || flags.export === true;
-
-  for await (const object of objects) {
-    if (!keepsManagers)
+async function* shown(objects: AsyncIterable<FoundObject>, flags: ObjectFlags): AsyncGenerator<JsonObject> {
+  for await (const { object } of objects) {
+    if (flags.showManagedFields !== true)
       for (const metadata of objectsAt(object, 'metadata')) delete metadata['managedFields'];
     yield object;
   }
-}
-
-async function* exported(
-  objects: AsyncIterable<JsonObject>,
-  { keys, scope, etcdPrefixes }: SelectedKeys,
-): AsyncGenerator<JsonObject> {
-  // Objects of several namespaces would replace each other in one.
-  const namespaces = new Set<string | null | undefined>();
-  for await (const { key } of keys) namespaces.add(objectKeyOf(key, etcdPrefixes)?.namespace);
-  const keepsNamespaces = [...namespaces].filter((name) => typeof name === 'string').length > 1;
-
-  const isNamed = scope.kind === 'object' || scope.kind === 'key';
-
-  let leftOut = 0;
-  let helmRecords = 0;
-  for await (const object of objects) {
-    if (scope.kind === 'namespace' && object['kind'] === 'Namespace' && object['apiVersion'] === 'v1')
-      continue;
-
-    if (!isNamed && isMadeByCluster(object)) leftOut += 1;
-    else if (!isNamed && !keepsNamespaces && isHelmRecord(object)) helmRecords += 1;
-    else {
-      removeAssigned(object, keepsNamespaces || isHelmRecord(object));
-      yield object;
-    }
-  }
-
-  if (leftOut > 0)
-    remark(`Left out, as the work of an owner or of Kubernetes itself: ${countOf(leftOut, 'object')}.`);
-  if (helmRecords > 0)
-    remark(
-      `Left out, because Helm would go on changing the original namespace: ${countOf(helmRecords, 'record')} of its releases. To manage the copy with Helm, use helm install --take-ownership.`,
-    );
-  if (keepsNamespaces) remark('The objects are of several namespaces, and keep them.');
 }
 
 async function* singleIn(format: ObjectFormat, objects: AsyncIterable<JsonObject>): AsyncGenerator<string> {

@@ -107,7 +107,7 @@ function addObjectFormats(command: Command): Command {
     new Option('-o, --output <format>', 'Print whole objects, with the data of Secrets').choices(
       OBJECT_FORMATS,
     ),
-    new Option('--export', 'Print them for kubectl apply in another namespace or cluster'),
+    new Option('--export', 'Print them for kubectl create in another namespace or cluster'),
     new Option('--show-managed-fields', 'Keep the managedFields').conflicts('export'),
     decryptionOption(),
   ];

@@ -1,4 +1,4 @@
-import { Document, Scalar, visit } from 'yaml';
+import { Document, Scalar, type Tags, visit } from 'yaml';
 import { printable, printableJson } from '../../base/printable-text.ts';
 import { type JsonObject, jsonText } from '../../undo/kubernetes/exact-json.ts';
 import type { ObjectFormatName } from './history-flags.ts';
@@ -15,6 +15,16 @@ const indented = (text: string, indent: string): string => text.replaceAll(/\n(?
 
 const json = (object: JsonObject): string => printableJson(jsonText(object, 4));
 
+/** kubectl's parser drops the underscores, and then takes Go's syntax, which allows more than any YAML. */
+const GO_NUMBER = /^[-+]?(0[box][-+]?[\da-f]+|(\.\d+|\d+(\.\d*)?)(e[-+]?\d+)?)$/i;
+
+/** Only double quotes have escapes, and keep the spaces of a text that has nothing else. */
+function needsQuotes(text: string): boolean {
+  const line = text.replaceAll('\n', '');
+  if (printable(line) !== line || line.trim() === '') return true;
+  return text === '<<' || GO_NUMBER.test(text.replaceAll('_', ''));
+}
+
 function yaml(value: JsonObject | readonly JsonObject[]): string {
   // kubectl reads YAML 1.1, in which `no` is not text. Many other tools read 1.2.
   const options = {
@@ -22,14 +32,16 @@ function yaml(value: JsonObject | readonly JsonObject[]): string {
     compat: 'core',
     sortMapEntries: true,
     aliasDuplicateObjects: false,
+    // As a merge key, `<<` would never get quotes.
+    merge: false,
+    customTags: (tags: Tags): Tags =>
+      tags.filter((tag) => typeof tag === 'string' || !tag.tag.endsWith(':merge')),
   } as const;
   const document = new Document(value, options);
 
-  // Only double quotes have escapes.
   visit(document, {
     Scalar: (_, node) => {
-      const text = typeof node.value === 'string' ? node.value.replaceAll('\n', '') : '';
-      if (printable(text) !== text) node.type = Scalar.QUOTE_DOUBLE;
+      if (typeof node.value === 'string' && needsQuotes(node.value)) node.type = Scalar.QUOTE_DOUBLE;
     },
   });
 

@@ -23,9 +23,12 @@ export async function withSelectedKeys(
   use: (selected: SelectedKeys) => Promise<void>,
 ): Promise<void> {
   const { snapshot: location, at: moment, workDir } = flags;
+  // An export judges each object by the kind and the namespace in its key.
+  const needsPrefixes = flags.export === true;
+
   if (location !== undefined) {
     return await readingSnapshot({ location, moment, workDir }, async (snapshot) => {
-      const found = await findSnapshotScope(given, snapshot, false);
+      const found = await findSnapshotScope(given, snapshot, needsPrefixes);
       const keys = await snapshot.keys(found.selection);
       await use({ ...found, keys, clusterId: '0', revision: snapshot.revision, point: pointText(snapshot) });
     });
@@ -34,7 +37,7 @@ export async function withSelectedKeys(
   await reading(flags, { moments: momentsOf([moment], flags) }, async (history) => {
     await remarkOnEpochs(history, [moment], flags);
     const plan = await history.plan(moment, flags.epoch);
-    const found = await findScope(given, history, { ...plan, needsPrefixes: false });
+    const found = await findScope(given, history, { ...plan, needsPrefixes });
     const keys = await history.keysAt(plan, found.selection);
 
     const { clusterId } = plan.ancestry.epoch.document;

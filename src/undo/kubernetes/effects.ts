@@ -7,8 +7,13 @@ import { SERVICES, STATEFUL_SETS } from './types.ts';
 export type Effect = 'runs' | 'loadBalancer';
 
 /** The controller starts no further pod of a Job that has one of these conditions. */
-const JOB_ENDS = new Set(['Complete', 'Failed', 'SuccessCriteriaMet', 'FailureTarget']);
-const POD_ENDS = new Set(['Succeeded', 'Failed']);
+export const JOB_ENDS: ReadonlySet<string> = new Set([
+  'Complete',
+  'Failed',
+  'SuccessCriteriaMet',
+  'FailureTarget',
+]);
+export const POD_ENDS: ReadonlySet<string> = new Set(['Succeeded', 'Failed']);
 
 const EFFECTS: ReadonlyMap<string, (stored: Fields) => Effect | null> = new Map(
   Object.entries({

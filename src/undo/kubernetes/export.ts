@@ -3,7 +3,7 @@ import { isJsonObject, type JsonObject, objectsAt } from './exact-json.ts';
 import type { ObjectKey } from './keys.ts';
 import { isContainer } from './types.ts';
 
-/* Takes out of an object what its cluster has assigned, so that `kubectl apply` accepts it elsewhere. */
+/* Takes out of an object what its cluster has assigned, so that kubectl can create it elsewhere. */
 
 const ASSIGNED_METADATA = [
   'uid',
@@ -28,6 +28,8 @@ const ASSIGNED_ANNOTATIONS = [
 
 const JOB_LABELS = ['controller-uid', 'batch.kubernetes.io/controller-uid'];
 
+const SNAPSHOT_CONTENT = /^(group)?snapshot\.storage\.k8s\.io\/\w+ Volume(Group)?SnapshotContent$/;
+
 /** These record what has happened, and ask for nothing. */
 const RECORDS = ['v1 Event', 'events.k8s.io/v1 Event', 'coordination.k8s.io/v1 Lease'];
 
@@ -37,7 +39,15 @@ export function isMadeByCluster(object: JsonObject): boolean {
   if (objectsAt(object, 'metadata.ownerReferences').length > 0) return true;
 
   const managers = objectsAt(object, 'metadata.managedFields');
-  return managers.length > 0 && managers.every(({ manager }) => isSystemManager(manager));
+  if (managers.length === 0) return isEmptyDefaultAccount(object);
+  return managers.every(({ manager }) => isSystemManager(manager));
+}
+
+/** Every namespace gets this one. It has no fields, and so no manager. */
+function isEmptyDefaultAccount(object: JsonObject): boolean {
+  const { apiVersion: _, kind, metadata, ...fields } = object;
+  const isDefault = kind === 'ServiceAccount' && isJsonObject(metadata) && metadata['name'] === 'default';
+  return isDefault && Object.keys(fields).length === 0;
 }
 
 /** Helm acts on the namespace that is written inside such a record, wherever it finds the record. */
@@ -54,6 +64,7 @@ export function comesFirst(object: ObjectKey): boolean {
 /** Changes the object. */
 export function removeAssigned(object: JsonObject, keepsNamespace: boolean): void {
   BY_TYPE.get(typeOf(object))?.(object);
+  if (SNAPSHOT_CONTENT.test(typeOf(object))) retainSnapshot(object);
 
   delete object['status'];
   remove(object, 'metadata.annotations', ASSIGNED_ANNOTATIONS);
@@ -70,8 +81,8 @@ const typeOf = ({ apiVersion, kind }: JsonObject): string => [apiVersion, kind].
 const BY_TYPE = new Map<string, (object: JsonObject) => void>([
   ['v1 Service', freeService],
   ['v1 PersistentVolumeClaim', (claim) => removeUnlessAsked(claim, 'volumeName')],
-  ['v1 PersistentVolume', (volume) => remove(volume, 'spec.claimRef', ['uid', 'resourceVersion'])],
-  ['v1 Pod', (pod) => removeUnlessAsked(pod, 'nodeName')],
+  ['v1 PersistentVolume', freeVolume],
+  ['v1 Pod', freePod],
   ['v1 Secret', freeSecret],
   ['batch/v1 Job', freeJob],
 ]);
@@ -82,10 +93,28 @@ function freeService(service: JsonObject): void {
     remove(service, 'spec', ['clusterIP', 'clusterIPs']);
   removeUnlessAsked(service, 'healthCheckNodePort');
 
-  for (const port of objectsAt(service, 'spec.ports')) {
-    const item = `k:${JSON.stringify({ port: port['port'], protocol: port['protocol'] })}`;
-    if (!isAsked(service, ['ports', item, 'nodePort'])) delete port['nodePort'];
-  }
+  for (const port of objectsAt(service, 'spec.ports'))
+    if (!isNodePortAsked(service, port)) delete port['nodePort'];
+}
+
+export function isNodePortAsked(service: JsonObject, { port, protocol }: JsonObject): boolean {
+  return isAsked(service, ['ports', `k:${JSON.stringify({ port, protocol })}`, 'nodePort']);
+}
+
+/** The disk is still the original's, so deleting the copy's claim must not erase it. */
+function freeVolume(volume: JsonObject): void {
+  remove(volume, 'spec.claimRef', ['uid', 'resourceVersion']);
+  for (const spec of objectsAt(volume, 'spec')) spec['persistentVolumeReclaimPolicy'] = 'Retain';
+}
+
+function retainSnapshot(content: JsonObject): void {
+  for (const spec of objectsAt(content, 'spec')) spec['deletionPolicy'] = 'Retain';
+}
+
+/** A new pod must not have the containers of `kubectl debug`. */
+function freePod(pod: JsonObject): void {
+  removeUnlessAsked(pod, 'nodeName');
+  remove(pod, 'spec', ['ephemeralContainers']);
 }
 
 /** The new cluster issues a token of its own. */
@@ -108,7 +137,7 @@ function removeUnlessAsked(object: JsonObject, name: string): void {
 }
 
 /** Whether `managedFields` show that a client has set this field of the spec. */
-function isAsked(object: JsonObject, path: readonly string[]): boolean {
+export function isAsked(object: JsonObject, path: readonly string[]): boolean {
   const ofClients = objectsAt(object, 'metadata.managedFields').filter(
     ({ manager }) => !isSystemManager(manager),
   );
