@@ -91,6 +91,8 @@ export function createModelStreams(options: ModelStreamsOptions): ModelStreams {
           return;
         }
         const [oldest] = store.changes;
+        // Revision 1 has no change.
+        next = Math.max(next, oldest?.revision ?? next);
         const from = next - (oldest?.revision ?? next);
         const changes = store.changes.slice(from, from + RESPONSE_REVISIONS_MAX);
         if (changes.length === 0) {
