@@ -14,6 +14,7 @@ import { limitConnections } from './connection-limit.ts';
 import { rejectingMalformed } from './malformed-request.ts';
 import type { PortGuard } from './port-guard.ts';
 import { PROXIES_MAX } from './proxy-notice.ts';
+import { PIECES_ENCODING, PieceCompressor } from './recovery/compressed-transfer.ts';
 import { DataFileError, type ServedFile } from './recovery/data-file-server.ts';
 import { written } from './response-writing.ts';
 import type { Supervisor } from './supervisor.ts';
@@ -101,6 +102,7 @@ function createHandler(
   closing: AbortSignal,
 ): Handler {
   const waiting = { proxies: 0, others: 0 };
+  const compressor = new PieceCompressor();
 
   const status = async (request: IncomingMessage, response: ServerResponse, query: URLSearchParams) => {
     const wait = waitOf(query);
@@ -144,7 +146,12 @@ function createHandler(
   const dataFile = async (request: IncomingMessage, response: ServerResponse, sha256: string) => {
     try {
       const ticket = String(request.headers[TICKET_HEADER] ?? '');
-      await sendFile(await supervisor.dataFile({ sha256, ticket }), response);
+      const file = await supervisor.dataFile({ sha256, ticket });
+      if (request.headers['accept-encoding'] !== PIECES_ENCODING)
+        return await sendFile(file, response.setHeader('content-length', file.sizeBytes));
+
+      const chunks = compressor.piecesOf(sha256, file.chunks);
+      await sendFile({ ...file, chunks }, response.setHeader('content-encoding', PIECES_ENCODING));
     } catch (error) {
       if (error instanceof TicketError) return respond(response, 403, { error: error.message });
       if (!(error instanceof DataFileError)) throw error;
@@ -180,7 +187,7 @@ async function sendFile(file: ServedFile, response: ServerResponse): Promise<voi
   const cutOff = (): void => void response.destroy();
   file.cancelled.addEventListener('abort', cutOff);
   response.setTimeout(TRANSFER_STALL_MS, cutOff);
-  response.setHeader('content-type', 'application/octet-stream').setHeader('content-length', file.sizeBytes);
+  response.setHeader('content-type', 'application/octet-stream');
   try {
     for await (const chunk of file.chunks) {
       if (response.destroyed || file.cancelled.aborted) return cutOff();

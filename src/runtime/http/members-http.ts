@@ -3,6 +3,7 @@ import { type BodyText, jsonOf, readBody } from '../../base/body.ts';
 import { describeError } from '../../base/errors.ts';
 import { type HttpRequest, type HttpTransport, HttpTransportError } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
+import { decompressPieces, PIECES_ENCODING } from '../../member/recovery/compressed-transfer.ts';
 import { PROTOCOL_VERSION } from '../../protocol/launch.ts';
 import { memberStatusSchema } from '../../protocol/member-status.ts';
 import {
@@ -41,7 +42,7 @@ export function createMembersHttp(http: HttpTransport): Members {
       return (await send(http, request, receiptSchema)).value;
     },
     async *dataFile(url, { sha256, ticket }, signal) {
-      const headers = { [TICKET_HEADER]: ticket };
+      const headers = { [TICKET_HEADER]: ticket, 'accept-encoding': PIECES_ENCODING };
       const request = {
         method: 'GET',
         url: `${url}/v1/data-file?sha256=${sha256}`,
@@ -49,9 +50,9 @@ export function createMembersHttp(http: HttpTransport): Members {
         signal,
       } as const;
       try {
-        const { status, body } = await http.request(request);
+        const { status, headers: answered, body } = await http.request(request);
         if (status !== 200) throw statusError(request, status, (await readBody(body, BODY_BYTES_MAX)).text);
-        yield* body;
+        yield* answered['content-encoding'] === PIECES_ENCODING ? decompressPieces(url, body) : body;
       } catch (error) {
         throw error instanceof MembersError ? error : membersErrorOf(request, error);
       }
