@@ -12,6 +12,7 @@ import { createFileRecoveryDisk } from '../../src/runtime/member/file-recovery-d
 import { recordedSnapshot } from '../backup/fixtures.ts';
 import { createMemoryRecoveryDisk } from '../sim/memory-recovery-disk.ts';
 import { createMemoryDisk } from '../sim/memory-volume.ts';
+import { until } from '../wait.ts';
 import { draft, owner } from './member-volume.ts';
 
 const FIXTURES: Record<string, () => Promise<{ volume: MemberVolume; disk: RecoveryDisk }>> = {
@@ -40,6 +41,7 @@ test.for(Object.entries(FIXTURES))(
     const { volume, disk } = await create();
     await volume.open(owner);
     expect(await disk.openFile()).toBeNull();
+    expect(await disk.stampOfFile()).toBeNull();
     const first = await disk.createFile();
     await first.writeAt(Buffer.from('abcd'), 1);
     await first.truncate(3);
@@ -52,6 +54,13 @@ test.for(Object.entries(FIXTURES))(
     const second = await disk.createFile();
     expect(second.sizeBytes).toBe(0);
     await second.writeAt(recordedSnapshot('3.5.30'), 0);
+    const stamp = await disk.stampOfFile();
+    await second.sync();
+    expect(await disk.stampOfFile()).toBe(stamp);
+    await until('a write changes the stamp', 10_000, async () => {
+      await second.writeAt(Buffer.from('altered'), second.sizeBytes - 8);
+      return (await disk.stampOfFile()) !== stamp;
+    });
     await second.close();
     await disk.writeDraft({
       ...draft,

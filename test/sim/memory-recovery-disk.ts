@@ -1,3 +1,4 @@
+import { crc32 } from 'node:zlib';
 import type { SalvageBase, SalvageExtent } from '../../src/backup/recovery/build-ports.ts';
 import type {
   DraftJob,
@@ -44,6 +45,10 @@ export function createMemoryRecoveryDisk(disk: MemoryDisk, model: ModelData): Re
     openFile: async () => {
       const { dataFile } = disk.workFiles('read');
       return dataFile === null ? null : opened(disk, dataFile);
+    },
+    stampOfFile: async () => {
+      const { dataFile } = disk.workFiles('read');
+      return dataFile === null ? null : `${dataFile.bytes.length} ${crc32(dataFile.bytes)}`;
     },
     writeDraft: async (job) => await model.writeDraft(job, takeDataFile(disk)),
     writeTrial: async (job, alarm) => await model.writeTrial(job, takeDataFile(disk), alarm),

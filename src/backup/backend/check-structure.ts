@@ -17,19 +17,25 @@ const RECORD_TAGS: ReadonlyMap<string, readonly number[]> = new Map([
 const WIRE_TYPE_MASK = 7;
 const VARINT_BYTES_MAX = 10;
 
+/** Other work that the check serves, which saves reading the file again. */
+export interface SharedScan {
+  /** Its first scan of the keys is that of the check. It must pass on the errors of that scan. */
+  readonly meanwhile?: ((backend: ScannedBackend) => Promise<void>) | undefined;
+  /** Gets each leaf of the `key` bucket that has passed. */
+  readonly onKeys?: ((leaf: Leaf) => void) | undefined;
+}
+
 /**
  * Checks every page that is in use, and returns the free pages. Throws a `BoltError` or a {@link BackendError} if the
  * structure is damaged. bbolt has no checksums for its data, so only a hash can reveal an altered value.
- * @param meanwhile its first scan of the keys is served by the check, which saves reading the file again. It must
- * pass on the errors of that scan.
  */
 export async function checkStructure(
   backend: EtcdBackend,
-  meanwhile?: (backend: ScannedBackend) => Promise<void>,
+  { meanwhile, onKeys }: SharedScan = {},
 ): Promise<FreePages> {
   const { database, keys } = backend;
   const freePages = new FreePages(database.sizeBytes / database.pageSizeBytes);
-  const checking = checkBuckets(database, freePages);
+  const checking = checkBuckets(database, freePages, onKeys);
   // This iterator has no `return`, so a reader that stops early does not end the check.
   const unused = [{ [Symbol.asyncIterator]: () => ({ next: () => checking.next() }) }];
   await meanwhile?.({ ...backend, keys: { scan: () => unused.pop() ?? keys.scan() } });
@@ -38,7 +44,11 @@ export async function checkStructure(
 }
 
 /** Yields the leaves of the `key` bucket once they have passed. */
-async function* checkBuckets({ root }: BoltDatabase, freePages: FreePages): AsyncGenerator<Leaf, void> {
+async function* checkBuckets(
+  { root }: BoltDatabase,
+  freePages: FreePages,
+  onKeys: SharedScan['onKeys'],
+): AsyncGenerator<Leaf, void> {
   for await (const names of root.scan({ freePages })) {
     for (let index = 0; index < names.count; index += 1) {
       const name = String(names.key(index));
@@ -46,7 +56,10 @@ async function* checkBuckets({ root }: BoltDatabase, freePages: FreePages): Asyn
       for await (const leaf of bucket?.scan({ freePages }) ?? []) {
         if (leaf.hasBuckets) throw new BackendError('malformed', 'found an unexpected nested bucket');
         checkRecords(leaf, name);
-        if (name === KEY_BUCKET) yield leaf;
+        if (name !== KEY_BUCKET) continue;
+
+        onKeys?.(leaf);
+        yield leaf;
       }
     }
   }

@@ -56,6 +56,11 @@ export class KeyPositions {
     this.#positions[number] = position;
   }
 
+  /** Returns the position of each key, by its index. */
+  positions(): Uint32Array {
+    return this.#positions.subarray(0, this.#count);
+  }
+
   /** Returns the positions of the keys that have one, in the order of the keys. */
   sortedPositions(): Uint32Array {
     const numbers = new Uint32Array(this.#count).map((_, number) => number);

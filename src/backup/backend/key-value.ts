@@ -1,10 +1,11 @@
 import { decodeKeyValue, type KeyValueFields } from '../../etcd/messages.ts';
-import { encodeFields } from '../../etcd/protobuf.ts';
+import { asInteger, encodeFields, FieldCursor } from '../../etcd/protobuf.ts';
 import { BackendError } from './backend-error.ts';
 
 /** The protobuf tag of the `key` field, which comes first in every KeyValue that etcd stores. */
 const KEY_TAG = 0x0a;
 const LENGTH_BYTES_MAX = 5;
+const LEASE_FIELD = 6;
 
 /**
  * Returns the key of a stored KeyValue without copying the key or decoding the other fields. An empty record has an
@@ -39,6 +40,16 @@ export function fieldsOf(record: Uint8Array): KeyValueFields {
   } catch (cause) {
     throw new BackendError('malformed', 'a record in the "key" bucket is not a valid KeyValue', { cause });
   }
+}
+
+/** Returns the lease of the KeyValue in a range of `bytes`, or 0. Its structure must have been checked. */
+export function leaseOf(bytes: Buffer, start: number, end: number): bigint {
+  let lease = 0n;
+
+  for (const field = new FieldCursor(bytes, start, end); field.next(); )
+    if (field.number === LEASE_FIELD) lease = asInteger(field.value(), LEASE_FIELD);
+
+  return lease;
 }
 
 /** Encodes the tombstone record that etcd stores for a deleted key. */

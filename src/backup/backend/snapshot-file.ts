@@ -1,7 +1,6 @@
 import { createHash, type Hash } from 'node:crypto';
 import type { ReadableFile, WritableFile } from '../bolt/file-port.ts';
 import { readAhead } from '../bolt/read-ahead.ts';
-import type { ReadBackCheck } from '../bolt/read-back-check.ts';
 import { BackendError } from './backend-error.ts';
 
 /** The size of the SHA-256 hash that follows the database in a snapshot file. */
@@ -56,23 +55,18 @@ export function databaseIn(snapshot: ReadableFile): ReadableFile {
 }
 
 /** Turns a database into a snapshot by appending its hash. Returns the SHA-256 of the entire snapshot in hex. */
-export async function sealSnapshot(
-  database: ReadableFile & WritableFile,
-  readBack?: ReadBackCheck,
-): Promise<string> {
-  const hash = await hashOf(database, readBack);
+export async function sealSnapshot(database: ReadableFile & WritableFile): Promise<string> {
+  const hash = await hashOf(database);
   const trailer = hash.copy().digest();
-  readBack?.update(trailer);
   await database.writeAt(trailer, database.sizeBytes);
   return hash.update(trailer).digest('hex');
 }
 
-async function hashOf(file: ReadableFile, readBack?: ReadBackCheck): Promise<Hash> {
+async function hashOf(file: ReadableFile): Promise<Hash> {
   const hash = createHash('sha256');
   let offset = 0;
   for await (const chunk of readAhead(file)) {
     hash.update(chunk);
-    readBack?.update(chunk);
     offset += chunk.length;
   }
   if (offset < file.sizeBytes)

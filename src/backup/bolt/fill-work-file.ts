@@ -15,14 +15,14 @@ export function changedWorkFile(how: 'downloaded' | 'copied'): WorkFileError {
 
 /**
  * Fills a file and reads it back. If the file is then edited or rebuilt, it gets a new hash, which would otherwise vouch
- * for a wrong write. Returns the check, for reading the file back again.
+ * for a wrong write.
  */
 export async function fillWorkFile(
   file: ReadableFile & WritableFile,
   chunks: AsyncIterable<Uint8Array>,
   onWritten: (doneBytes: number) => void,
   signal: AbortSignal,
-): Promise<ReadBackCheck> {
+): Promise<void> {
   const readBack = new ReadBackCheck();
   await fillFile(file, readBack.following(chunks), onWritten);
   const written = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
@@ -34,5 +34,4 @@ export async function fillWorkFile(
     }
   };
   if (!(await readBack.matches(written()))) throw changedWorkFile('downloaded');
-  return readBack;
 }

@@ -31,4 +31,15 @@ export class FreePages {
     this.markUsed(end - count, count);
     return end - count;
   }
+
+  /** Yields the free pages in runs of up to `countMax`. */
+  *runs(countMax: number): Generator<{ readonly first: number; readonly count: number }, void, undefined> {
+    for (let first = this.#used.indexOf(0); first >= 0; ) {
+      let count = 1;
+      while (count < countMax && this.#used[first + count] === 0) count += 1;
+
+      yield { first, count };
+      first = this.#used.indexOf(0, first + count);
+    }
+  }
 }

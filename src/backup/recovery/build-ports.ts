@@ -1,6 +1,5 @@
 import type { JobStatus } from '../../protocol/recovery/jobs.ts';
 import type { EditableFile } from '../bolt/file-port.ts';
-import type { ReadBackCheck } from '../bolt/read-back-check.ts';
 import type { ArchiveStore } from '../store/store-port.ts';
 
 /*
@@ -39,8 +38,8 @@ export type InitialSnapshot = SnapshotStream | { readonly kind: 'archive'; reado
 
 export interface BuildPorts extends ExaminePorts {
   readonly emptyFile: () => Promise<EditableFile>;
-  /** Is given the finished file, in the pass that computes its SHA-256. */
-  readonly readBack?: ReadBackCheck;
+  /** Whether leases without a key will be dropped. The check of the structure then finds them, which takes memory. */
+  readonly dropsLeases?: boolean;
   /** The cluster's own archive. The job never writes to it. */
   readonly archive: ArchiveStore;
   readonly initialSnapshot: () => Promise<InitialSnapshot>;

@@ -24,13 +24,15 @@ export async function buildDataFile(
 ): Promise<DataFile> {
   return await classifyErrors(async () => {
     const notes = new Set<string>();
-    const data = await load(source, ports, (note) => notes.add(note));
+    const data = await load(source, { ...ports, dropsLeases: raiseAbove !== null }, (note) =>
+      notes.add(note),
+    );
     const { revision, isAuthEnabled } = data.copy.backend;
     const reached = laterOf(revision, data.reachedRevision ?? 0n);
     const raiseTo = raiseAbove === null ? null : laterOf(reached, BigInt(raiseAbove)) + REVISION_BUMP;
     if (raiseTo !== null) await data.copy.dropKeylessLeases();
     await data.copy.detach(raiseTo);
-    const { sha256, sizeBytes } = await data.copy.seal(ports.readBack);
+    const { sha256, sizeBytes } = await data.copy.seal();
     if (sizeBytes >= LONG_SCAN_BYTES && data.archiveRevision !== null && data.provenRevision !== revision)
       notes.add(
         'A large database is hashed less often, because a hash stops a member. No hash covers the last revisions.',

@@ -1,9 +1,10 @@
+import { assert } from '../../base/assert.ts';
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import { BUCKETS, type EtcdBackend, openBackend, type ScannedBackend } from '../backend/backend.ts';
-import { checkStructure } from '../backend/check-structure.ts';
+import { checkStructure, type SharedScan } from '../backend/check-structure.ts';
 import { dropMembersAndAlarms } from '../backend/copy-buckets.ts';
 import { type HashKv, hashKv } from '../backend/hash-kv.ts';
-import { writeHeldLeases } from '../backend/held-leases.ts';
+import { HeldLeases } from '../backend/held-leases.ts';
 import { keyOf } from '../backend/key-value.ts';
 import { checkRevisionKey, revisionOf } from '../backend/revision-key.ts';
 import { sealSnapshot } from '../backend/snapshot-file.ts';
@@ -12,15 +13,17 @@ import { likelySkips } from '../backend/survivors.ts';
 import type { EditableFile, ReadableFile, WritableFile } from '../bolt/file-port.ts';
 import type { FreePages } from '../bolt/free-pages.ts';
 import type { Leaf } from '../bolt/pages.ts';
-import type { ReadBackCheck } from '../bolt/read-back-check.ts';
 import { BoltWriter } from '../bolt/writer.ts';
 import type { Proof } from '../format/documents.ts';
 import { type AuthState, writeAuthState } from './auth-state.ts';
-import type { ExaminePorts } from './build-ports.ts';
+import type { BuildPorts } from './build-ports.ts';
 import { keyText } from './key-text.ts';
 
-type JobControl = Pick<ExaminePorts, 'onProgress' | 'signal'>;
+type JobControl = Pick<BuildPorts, 'onProgress' | 'signal' | 'dropsLeases'>;
 export type Appended = Pick<SpliceResult, 'events' | 'unknownLeases'>;
+
+/** Erasing a shorter run of free pages would cost more than sending it. */
+const ERASED_RUN_BYTES = { min: 32 * 1024, max: 1024 * 1024 };
 
 /**
  * The backend in a job's work file. Edits fill the file's free pages first, because etcd's quota applies to the size of
@@ -29,9 +32,11 @@ export type Appended = Pick<SpliceResult, 'events' | 'unknownLeases'>;
 export class WorkingCopy {
   readonly #file: EditableFile;
   readonly #job: JobControl;
+  readonly #heldLeases = new HeldLeases();
   #backend: EtcdBackend;
   /** `null` until the structure has been checked. */
   #freePages: FreePages | null = null;
+  #isEdited = false;
 
   private constructor(file: EditableFile, backend: EtcdBackend, job: JobControl) {
     this.#file = file;
@@ -53,9 +58,16 @@ export class WorkingCopy {
 
   /** Checks the structure, unless that has been done. */
   async check(): Promise<FreePages> {
-    this.#freePages ??= await checkStructure(
-      await openBackend(tracked(this.#file, 'checking the data', this.#job)),
+    return (
+      this.#freePages ??
+      (await this.#check(await openBackend(tracked(this.#file, 'checking the data', this.#job))))
     );
+  }
+
+  async #check(backend: EtcdBackend, meanwhile?: SharedScan['meanwhile']): Promise<FreePages> {
+    const onKeys = this.#job.dropsLeases === true ? (leaf: Leaf) => this.#heldLeases.read(leaf) : undefined;
+
+    this.#freePages = await checkStructure(backend, { meanwhile, onKeys });
     return this.#freePages;
   }
 
@@ -142,14 +154,14 @@ export class WorkingCopy {
     const compute = async (scanned: ScannedBackend): Promise<void> => {
       ({ hash } = await hashOf(scanned));
     };
-    if (this.#freePages === null) this.#freePages = await checkStructure(backend, compute);
+    if (this.#freePages === null) await this.#check(backend, compute);
     else await compute(backend);
     return hash;
   }
 
   async dropKeylessLeases(): Promise<void> {
     const backend = await openBackend(tracked(this.#file, 'checking the leases', this.#job));
-    await this.#edit((writer) => writeHeldLeases(writer, backend));
+    await this.#edit((writer) => this.#heldLeases.write(writer, backend));
   }
 
   /** Drops the members and the alarms, and optionally raises the revision. */
@@ -162,17 +174,37 @@ export class WorkingCopy {
     });
   }
 
-  /** Turns the file into a snapshot. */
-  async seal(readBack?: ReadBackCheck): Promise<Pick<DataFile, 'sha256' | 'sizeBytes'>> {
-    await this.check();
-    const sha256 = await sealSnapshot(tracked(this.#file, 'computing the checksum', this.#job), readBack);
+  /** Turns the file into a snapshot. Free pages are erased, so that they take no room in a transfer or a backup. */
+  async seal(): Promise<Pick<DataFile, 'sha256' | 'sizeBytes'>> {
+    assert(this.#isEdited, 'a stored freelist counts as free, so an edit must have dropped it');
+    await this.#eraseFreePages();
+
+    const sha256 = await sealSnapshot(tracked(this.#file, 'computing the checksum', this.#job));
     return { sha256, sizeBytes: this.#file.sizeBytes };
+  }
+
+  async #eraseFreePages(): Promise<void> {
+    const { onProgress, signal } = this.#job;
+    const { pageSizeBytes, sizeBytes } = this.#backend.database;
+    const zeros = Buffer.alloc(ERASED_RUN_BYTES.max);
+    const freePages = await this.check();
+
+    for (const { first, count } of freePages.runs(ERASED_RUN_BYTES.max / pageSizeBytes)) {
+      if (count * pageSizeBytes < ERASED_RUN_BYTES.min) continue;
+
+      const offset = first * pageSizeBytes;
+      signal.throwIfAborted();
+      onProgress({ step: 'erasing the free pages', doneBytes: offset, totalBytes: sizeBytes });
+
+      await this.#file.writeAt(zeros.subarray(0, count * pageSizeBytes), offset);
+    }
   }
 
   async #edit<T>(change: (writer: BoltWriter) => T | Promise<T>): Promise<T> {
     const writer = await BoltWriter.edit(this.#file, await this.check());
     const result = await change(writer);
     await writer.finish();
+    this.#isEdited = true;
     this.#backend = await openBackend(this.#file);
     return result;
   }

@@ -1,15 +1,28 @@
 import { createHash } from 'node:crypto';
 import { readAhead } from '../../backup/bolt/read-ahead.ts';
-import type { ReadBackCheck } from '../../backup/bolt/read-back-check.ts';
 import { hasCode } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import { DiskFaultError, JobError } from './job-runner.ts';
 import type { JobWatch, OpenDataFile, RecoveryDisk } from './recovery-disk.ts';
 
-/** The data file as this process has built or downloaded it. Both checksums were taken from the same bytes in memory. */
-export interface HashedFile {
+/** The data file as this process has last read it, after it has built or downloaded it. */
+export interface CheckedFile {
   readonly sha256: string;
-  readonly readBack: ReadBackCheck;
+  readonly stamp: string | null;
+  readonly atMs: number;
+}
+
+interface DataFilePorts extends JobWatch {
+  readonly disk: RecoveryDisk;
+  readonly clock: Clock;
+}
+
+/** So soon after a check, the page cache would answer another. A recovery that has waited for a person checks again. */
+export const CHECK_VALID_MS = 5 * 60_000;
+
+export async function noteChecked(sha256: string, { disk, clock }: DataFilePorts): Promise<CheckedFile> {
+  return { sha256, stamp: await disk.stampOfFile(), atMs: clock.monotonicMs() };
 }
 
 export async function openDataFile(disk: RecoveryDisk): Promise<OpenDataFile> {
@@ -34,21 +47,23 @@ export async function* readDataFile(disk: RecoveryDisk, watch?: JobWatch): Async
   }
 }
 
-/** Reads the whole data file, and rejects unless it has this SHA-256. */
+/** Rejects unless the data file has this SHA-256. Reads it, unless it was just checked and nobody has written to it. */
 export async function verifyDataFile(
-  disk: RecoveryDisk,
   sha256: string,
-  hashed: HashedFile | null,
-  watch: JobWatch,
+  checked: CheckedFile | null,
+  ports: DataFilePorts,
 ): Promise<void> {
-  if (hashed?.sha256 === sha256 && (await hashed.readBack.matches(readDataFile(disk, watch)))) return;
+  const { disk, clock } = ports;
+  const isRecent = checked?.sha256 === sha256 && clock.monotonicMs() - checked.atMs < CHECK_VALID_MS;
+  if (isRecent && checked.stamp === (await disk.stampOfFile())) return;
+
   const hash = createHash('sha256');
-  for await (const chunk of readDataFile(disk, watch)) hash.update(chunk);
+  for await (const chunk of readDataFile(disk, ports)) hash.update(chunk);
   const found = hash.digest('hex');
   if (found === sha256) return;
 
   // The disk is known to have altered the file only if this process has written the right bytes.
-  if (hashed?.sha256 === sha256)
+  if (checked?.sha256 === sha256)
     throw new DiskFaultError(
       'unusable',
       `the stored data file now has SHA-256 ${found} instead of ${sha256}`,

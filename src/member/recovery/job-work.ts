@@ -1,5 +1,4 @@
 import { fillWorkFile, WorkFileError } from '../../backup/bolt/fill-work-file.ts';
-import { ReadBackCheck } from '../../backup/bolt/read-back-check.ts';
 import { buildDataFile } from '../../backup/recovery/build.ts';
 import type { BuildPorts } from '../../backup/recovery/build-ports.ts';
 import { examineDisk } from '../../backup/recovery/examine.ts';
@@ -17,8 +16,9 @@ import type { MemberCredentials } from '../credentials.ts';
 import { setupOf } from '../etcd-command.ts';
 import { RECOVERY_LAYOUT } from '../volume.ts';
 import {
+  type CheckedFile,
   explainFullDisk,
-  type HashedFile,
+  noteChecked,
   openDataFile,
   readDataFile,
   requireRoom,
@@ -42,13 +42,13 @@ export interface JobWorkOptions {
 }
 /** What one job leaves for the next. A restart forgets it. */
 interface Memory {
-  hashed: HashedFile | null;
+  checked: CheckedFile | null;
 }
 type Run = JobWorkOptions & JobContext & { readonly memory: Memory };
 type FilePorts = Pick<BuildPorts, 'salvage' | 'emptyFile' | 'onProgress' | 'signal'>;
 
 export function createJobWork(options: JobWorkOptions): JobWork {
-  const memory: Memory = { hashed: null };
+  const memory: Memory = { checked: null };
   return {
     readDataFile: () => readDataFile(options.disk),
     async run(job, context) {
@@ -139,7 +139,7 @@ async function withNewDataFile<T>(
       return { file: current.file, committedRevision };
     },
   };
-  run.memory.hashed = null;
+  run.memory.checked = null;
   await volume.removeWorkFiles();
   try {
     const result = await write(ports);
@@ -157,10 +157,8 @@ async function build(job: Extract<Job, { kind: 'build' }>, run: Run, ports: File
   const { clock, signal } = run;
   const { epoch = 0, clusterId = null } = earlierDataOf(job) ?? run.volume.known.identity ?? {};
   const gateway = { transport: run.http, clock, access: accessOf(run) };
-  const readBack = new ReadBackCheck();
   const file = await buildDataFile(job, {
     ...ports,
-    readBack,
     archive: gatewayArchive(gateway),
     initialSnapshot: async () => await openGatewaySnapshot(gateway, signal),
     disk: clusterId === null ? null : { epoch, clusterId },
@@ -168,7 +166,7 @@ async function build(job: Extract<Job, { kind: 'build' }>, run: Run, ports: File
     quotaBytes: run.launch.etcd.quotaBytes,
     nowMs: gateway.access.sentAtMs,
   });
-  run.memory.hashed = { sha256: file.sha256, readBack };
+  run.memory.checked = await noteChecked(file.sha256, run);
   return file;
 }
 
@@ -176,14 +174,14 @@ async function download(job: Extract<Job, { kind: 'fetch' }>, run: Run, ports: F
   requireRoom(job.sizeBytes, await run.disk.freeBytes());
   const chunks = downloadDataFile(run, { ...job, ticket: accessOf(run).ticket }, run.signal);
   // A bad disk that showed only at `write-draft` would cost all members their attempt.
-  const readBack = await fillWorkFile(
+  await fillWorkFile(
     await ports.emptyFile(),
     chunks,
     (doneBytes) =>
       ports.onProgress({ step: 'downloading the data file', doneBytes, totalBytes: job.sizeBytes }),
     run.signal,
   );
-  run.memory.hashed = { sha256: job.sha256, readBack };
+  run.memory.checked = await noteChecked(job.sha256, run);
 }
 
 async function writeDraft(job: DraftJob, run: Run): Promise<void> {
@@ -197,7 +195,7 @@ async function writeDraft(job: DraftJob, run: Run): Promise<void> {
   if (!job.members.some((member) => member.name === launch.slot && member.peerUrl === peerUrl)) {
     throw new JobError('unusable', `the new member list does not include ${launch.slot} at ${peerUrl}`);
   }
-  await verifyDataFile(disk, sha256, run.memory.hashed, run);
+  await verifyDataFile(sha256, run.memory.checked, run);
   await volume.markDraft({
     epoch,
     attempt,
@@ -209,7 +207,7 @@ async function writeDraft(job: DraftJob, run: Run): Promise<void> {
 }
 
 async function runTrial(job: TrialJob, run: Run): Promise<never> {
-  await verifyDataFile(run.disk, job.sha256, run.memory.hashed, run);
+  await verifyDataFile(job.sha256, run.memory.checked, run);
   return await run.runTrial(job, await run.disk.writeTrial(job, TRIAL_ALARM), run);
 }
 

@@ -26,6 +26,8 @@ export interface RecoveryDisk {
   createFile(): Promise<OpenDataFile>;
   /** Returns `null` if there is no data file. */
   openFile(): Promise<OpenDataFile | null>;
+  /** Returns a text that changes with each write to the data file, or `null` if there is no data file. */
+  stampOfFile(): Promise<string | null>;
   /** Moves the data file into a new data directory for this member. `MemberVolume.markDraft` completes the draft. */
   writeDraft(job: DraftJob): Promise<Pick<DataDraft, 'clusterId' | 'memberId'>>;
   /**

@@ -74,6 +74,12 @@ export function createFileRecoveryDisk(options: FileRecoveryDiskOptions): Recove
     },
     openFile: async () =>
       (await exists(pathOf('dataFile'))) ? await editLocalFile(pathOf('dataFile')) : null,
+    async stampOfFile() {
+      if (!(await exists(pathOf('dataFile')))) return null;
+
+      const { ino, size, ctimeNs } = await stat(pathOf('dataFile'), { bigint: true });
+      return `${ino} ${size} ${ctimeNs}`;
+    },
     writeDraft: async ({ token, members, firstIndex }) =>
       await write('draftData', { token, members, firstIndex }),
     async writeTrial({ token, members }, alarm) {

@@ -1,9 +1,11 @@
 import { createHash } from 'node:crypto';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { SalvageError } from '../../../src/backup/recovery/salvage-error.ts';
+import { CHECK_VALID_MS } from '../../../src/member/recovery/data-file.ts';
 import { READERS_MAX } from '../../../src/member/recovery/data-file-server.ts';
 import type { JobWork } from '../../../src/member/recovery/job-runner.ts';
 import { createJobWork } from '../../../src/member/recovery/job-work.ts';
+import type { RecoveryDisk } from '../../../src/member/recovery/recovery-disk.ts';
 import type { Members } from '../../../src/protocol/members-port.ts';
 import { TRANSFER_STALL_MS } from '../../../src/protocol/recovery/download.ts';
 import { type Job, type JobStatus, NO_RECOVERY_WORK } from '../../../src/protocol/recovery/jobs.ts';
@@ -45,6 +47,7 @@ let member: RunningSupervisor;
 let model: ModelData;
 let builder: Pick<Members, 'dataFile'>;
 let freeBytes: number;
+let stampOfFile: RecoveryDisk['stampOfFile'] | undefined;
 /** A supervisor loads it once. */
 let work: JobWork | undefined;
 
@@ -57,10 +60,15 @@ beforeEach(async () => {
     writeTrial: async () => expect.unreachable(),
   };
   builder = { dataFile: () => ReadableStream.from([content]) };
+  stampOfFile = undefined;
   work = undefined;
   world = createModelWorld(async () => {
     work ??= createJobWork({
-      disk: { ...createMemoryRecoveryDisk(world.disk, model), freeBytes: async () => freeBytes },
+      disk: {
+        ...createMemoryRecoveryDisk(world.disk, model),
+        freeBytes: async () => freeBytes,
+        ...(stampOfFile && { stampOfFile }),
+      },
       members: builder,
       http: { request: async () => expect.unreachable('these jobs need no scheduler') },
       clock: world.clock,
@@ -261,6 +269,15 @@ describe('a draft', () => {
       problem: expect.stringContaining('SHA-256'),
       isDiskFault: true,
     });
+  });
+
+  test('reads the data file again after a long wait, because a disk can alter it without a write', async () => {
+    stampOfFile = async () => 'unchanged';
+    await run(FETCH);
+    world.disk.workFiles('write').dataFile?.bytes.fill(0, 0, 1);
+    await world.clock.advance(CHECK_VALID_MS);
+
+    expect(await run(DRAFT)).toMatchObject({ state: 'unusable', isDiskFault: true });
   });
 
   test('survives a restart, and is deleted by the next download', async () => {
