@@ -3,6 +3,7 @@ import { constants, zstdCompress, zstdCompressSync, zstdDecompress, zstdDecompre
 import { mapAhead } from '../../base/map-ahead.ts';
 import { ArchiveError } from '../errors.ts';
 import { ContentReader } from '../store/content-reader.ts';
+import { decompressFrames } from './zstd-frames.ts';
 
 /*
  * In format 2, a snapshot is stored in zstd's seekable format: one frame for each piece, then a skippable frame that
@@ -47,8 +48,8 @@ export async function* compressSnapshot(
   }
 }
 
-/** How many pieces are compressed or decompressed at once. */
-export const PIECES_AHEAD = 2;
+/** How many pieces are compressed at once. */
+const PIECES_AHEAD = 2;
 
 const plainBytesOf = (index: number, sizeBytes: number): number =>
   Math.min(PIECE_BYTES, sizeBytes - index * PIECE_BYTES);
@@ -95,12 +96,42 @@ export function piecesIn(
   throw new ArchiveError('corrupt', `${name} is damaged: its table of contents does not fit it`);
 }
 
+/**
+ * @param frames the stored bytes of each piece
+ * @throws {@link ArchiveError} `corrupt`
+ */
+export async function* decompressSnapshot(
+  name: string,
+  frames: AsyncIterable<Uint8Array>,
+  pieces: readonly Piece[],
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const [first] = pieces;
+  if (first !== undefined && pieces.length === 1) {
+    for await (const frame of frames) yield await decompressPiece(name, frame, first);
+    return;
+  }
+
+  const sizeBytes = pieces.reduce((sum, { plainBytes }) => sum + plainBytes, 0);
+  let doneBytes = 0;
+  const damaged = (cause?: Error): ArchiveError =>
+    damageAfter(name, pieces[Math.floor(doneBytes / PIECE_BYTES)]?.offset ?? 0, cause);
+
+  for await (const plain of decompressFrames(frames, damaged)) {
+    if (doneBytes + plain.length > sizeBytes) throw damaged();
+    doneBytes += plain.length;
+    yield plain;
+  }
+  if (doneBytes < sizeBytes) throw damaged();
+}
+
+function damageAfter(name: string, offset: number, cause?: unknown): ArchiveError {
+  return new ArchiveError('corrupt', `${name} is damaged after byte ${offset}`, { cause });
+}
+
 /** @throws {@link ArchiveError} `corrupt` */
 export async function decompressPiece(name: string, stored: Uint8Array, piece: Piece): Promise<Buffer> {
   const { plainBytes, offset } = piece;
   const options = { chunkSize: plainBytes + 64, maxOutputLength: plainBytes };
-  const damaged = (cause?: unknown): ArchiveError =>
-    new ArchiveError('corrupt', `${name} is damaged after byte ${offset}`, { cause });
   let plain: Buffer;
   try {
     plain =
@@ -108,8 +139,8 @@ export async function decompressPiece(name: string, stored: Uint8Array, piece: P
         ? zstdDecompressSync(stored, options)
         : await promisify(zstdDecompress)(stored, options);
   } catch (cause) {
-    throw damaged(cause);
+    throw damageAfter(name, offset, cause);
   }
-  if (plain.byteLength !== plainBytes) throw damaged();
+  if (plain.byteLength !== plainBytes) throw damageAfter(name, offset);
   return plain;
 }

@@ -1,13 +1,12 @@
 import { createHash } from 'node:crypto';
-import { mapAhead } from '../../base/map-ahead.ts';
 import { HASH_BYTES, type Trailer } from '../backend/snapshot-file.ts';
 import type { ReadableFile } from '../bolt/file-port.ts';
 import { ArchiveError } from '../errors.ts';
 import {
   compressSnapshot,
   decompressPiece,
+  decompressSnapshot,
   PIECE_BYTES,
-  PIECES_AHEAD,
   type Piece,
   piecesIn,
   tableBytesOf,
@@ -52,15 +51,15 @@ export async function* readData(
   const pieces = await piecesOf(store, key, stored, signal);
   const content = new ContentReader(store.read(key, { signal }));
   const hash = createHash('sha256');
-  const read = async function* (): AsyncGenerator<readonly [Uint8Array, Piece], void, undefined> {
+  const frames = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
     for (const piece of pieces) {
       const bytes = await content.read(piece.length);
       hash.update(bytes);
-      yield [bytes, piece];
+      yield bytes;
     }
   };
   try {
-    yield* mapAhead(read(), PIECES_AHEAD, ([bytes, piece]) => decompressPiece(key, bytes, piece));
+    yield* decompressSnapshot(key, frames(), pieces);
     for await (const part of content.parts()) hash.update(part);
   } finally {
     await content.close();

@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { parseTarget } from '../../backup/restore/restore-target.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
+import { collectBuffersYoung } from '../../runtime/machine/new-space.ts';
 import type { BackupsOutcome, BackupsRequest } from '../../runtime/restore/restore-backups.ts';
 import type { DataDirectoryOutput, RestoreRequest } from '../../runtime/restore/run-restore.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
@@ -214,6 +215,8 @@ async function restore(
     workDirectory: flags.workDir,
     checksRoom: flags.ignoreFreeSpace !== true,
   };
+
+  collectBuffersYoung();
 
   const progress = progressOn(process.stderr, { isWanted: flags.json !== true });
   const control = { onProgress: progress.step, onNote, onCandidate: printNote };

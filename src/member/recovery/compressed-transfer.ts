@@ -1,6 +1,6 @@
-import { pipeline } from 'node:stream';
 import { promisify } from 'node:util';
-import { constants, createZstdDecompress, zstdCompress } from 'node:zlib';
+import { constants, zstdCompress } from 'node:zlib';
+import { decompressFrames } from '../../backup/format/zstd-frames.ts';
 import { ContentReader } from '../../backup/store/content-reader.ts';
 import { MembersError } from '../../protocol/members-port.ts';
 
@@ -17,10 +17,6 @@ const LENGTH_BYTES = 4;
 export const FRAME_BYTES_MAX = 2 * 1024 * 1024;
 /** A higher level takes longer than the bytes that it saves need at 1 Gbit/s. */
 const COMPRESSION = { params: { [constants.ZSTD_c_compressionLevel]: 1 }, chunkSize: 128 * 1024 };
-const DECOMPRESSION = {
-  params: { [constants.ZSTD_d_windowLogMax]: Math.log2(FRAME_BYTES_MAX) },
-  chunkSize: 1024 * 1024,
-};
 /** A reader that is further behind another one has its pieces compressed again. The volume has no room for them. */
 const SHARED_BYTES_MAX = 48 * 1024 * 1024;
 
@@ -79,21 +75,11 @@ async function compress(chunk: Uint8Array): Promise<Buffer> {
   return Buffer.concat([length, frame]);
 }
 
-/** Yields the file, and expands no more of it than the caller has asked for. The caller must check its size and hash. */
-export async function* decompressPieces(
-  url: string,
-  body: AsyncIterable<Uint8Array>,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  // One stream serves all frames, because only a full garbage collection frees the buffers of a closed one.
-  // Node.js goes on to the next frame only if each arrives in a write of its own.
-  const plain = pipeline(framesIn(url, body), createZstdDecompress(DECOMPRESSION), () => undefined);
-
-  try {
-    yield* plain;
-  } catch (cause) {
-    const isDamage = cause instanceof Error && 'code' in cause && String(cause.code).startsWith('ZSTD_');
-    throw isDamage ? new MembersError('malformed', `${url} sent a damaged piece`, { cause }) : cause;
-  }
+/** Yields the file. The caller must check its size and its hash. */
+export function decompressPieces(url: string, body: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  const damaged = (cause: Error): Error =>
+    new MembersError('malformed', `${url} sent a damaged piece`, { cause });
+  return decompressFrames(framesIn(url, body), damaged);
 }
 
 async function* framesIn(

@@ -10,3 +10,13 @@ import { setFlagsFromString } from 'node:v8';
 export function keepNewSpaceSmall(): void {
   setFlagsFromString('--semi-space-growth-factor=1');
 }
+
+/**
+ * Prepares a process with a small heap for streaming a database. V8 would otherwise mark the whole heap after every few
+ * megabytes of buffers, which doubles the CPU time. The settings last for the rest of the process's life.
+ */
+export function collectBuffersYoung(): void {
+  setFlagsFromString('--no-incremental-marking');
+  // V8 collects the young generation once it has four times this many megabytes of buffers.
+  setFlagsFromString('--scavenger-max-new-space-capacity-mb=4');
+}

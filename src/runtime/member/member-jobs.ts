@@ -1,5 +1,4 @@
 import path from 'node:path';
-import { setFlagsFromString } from 'node:v8';
 import type { HttpTransport } from '../../base/ports.ts';
 import { setupOf } from '../../member/etcd-command.ts';
 import type { FileCredentials } from '../../member/file-credentials.ts';
@@ -9,7 +8,7 @@ import { createJobWork } from '../../member/recovery/job-work.ts';
 import type { SupervisorOptions } from '../../member/supervisor.ts';
 import { createConnector, overTls } from '../http/connector.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
-import { keepNewSpaceSmall } from '../machine/new-space.ts';
+import { collectBuffersYoung, keepNewSpaceSmall } from '../machine/new-space.ts';
 import { createFileRecoveryDisk } from './file-recovery-disk.ts';
 
 /**
@@ -22,8 +21,7 @@ export function createMemberJobs(
 ): JobWork {
   // Save memory, because jobs stream the whole database and share the task's memory limit with etcd.
   keepNewSpaceSmall();
-  // With so small a heap, the buffers of a download would keep V8 marking all the time. That doubles the CPU time.
-  setFlagsFromString('--no-incremental-marking');
+  collectBuffersYoung();
   const { launch, clock, processes, etcdVersion, workDirectory, environment } = options;
   const { etcdBinary, slot } = launch;
   // Make the path absolute, because a salvage runs etcd in another working directory.

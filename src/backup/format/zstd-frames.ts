@@ -1,0 +1,28 @@
+import { pipeline } from 'node:stream';
+import { constants, createZstdDecompress } from 'node:zlib';
+
+/** A frame that asks for a larger window is refused. Ours have at most 4 MiB of content. */
+const WINDOW_LOG_MAX = 23;
+const OPTIONS = { params: { [constants.ZSTD_d_windowLogMax]: WINDOW_LOG_MAX }, chunkSize: 1024 * 1024 };
+
+/**
+ * Yields the content of zstd frames, and expands little more than the caller has asked for. The caller must check the
+ * size, because not every Node.js notices a frame that is cut off.
+ *
+ * One stream serves all frames. Only a full garbage collection frees the buffers of a closed one, and those collections
+ * would take longer than the decompression.
+ * @param frames one whole frame in each item. Node.js ignores what follows a frame in the same write.
+ * @param damaged makes the error for a frame that zstd refuses
+ */
+export async function* decompressFrames(
+  frames: AsyncIterable<Uint8Array>,
+  damaged: (cause: Error) => Error,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  try {
+    // The iteration reports the errors.
+    yield* pipeline(frames, createZstdDecompress(OPTIONS), () => undefined);
+  } catch (error) {
+    const isDamage = error instanceof Error && 'code' in error && /^Z(STD)?_/.test(String(error.code));
+    throw isDamage ? damaged(error) : error;
+  }
+}
