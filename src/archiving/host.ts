@@ -25,12 +25,17 @@ export interface ArchiveHost {
   /** Set if nobody else may test an epoch's first backup. `start` and a recovery do. */
   readonly testsAtOnce?: boolean | undefined;
   /**
-   * Opens the current epoch for writing. Rejects with an `ArchiveError` if the archive is missing or not ours.
+   * Opens the current epoch for writing. Rejects with an `ArchiveError` if the archive is missing or not ours. It is `null`
+   * for a host without the lock, which leaves the first location alone (rule F11).
    * @param isFirst whether this host has archived nothing in the epoch
    */
-  openArchive(store: ArchiveStore, isFirst: boolean, signal: AbortSignal): Promise<OpenedArchive>;
+  readonly openArchive:
+    | ((store: ArchiveStore, isFirst: boolean, signal: AbortSignal) => Promise<OpenedArchive>)
+    | null;
   /** Opens the current epoch in the copy, while the archive is away. */
-  openCopy(copy: Place, signal: AbortSignal): Promise<OpenedArchive>;
+  readonly openCopy: (copy: Place, signal: AbortSignal) => Promise<OpenedArchive>;
+  /** Given without the lock. Rejects if the copy shows another writer, and otherwise adds the spool to it. */
+  readonly takeOverCopy?: ((signal: AbortSignal) => Promise<void>) | undefined;
   /** Resolves with the earliest time of this host's clock and at least one other (rule H2). */
   confirmTime(signal: AbortSignal): Promise<number>;
 }

@@ -18,7 +18,7 @@ export interface ArchivingOptions {
   readonly report: (text: string, reason: string) => void;
 }
 
-/** What the keepers of all places have in common. */
+/** What all locations and jobs have in common. */
 export interface Shared extends ArchivingOptions, ArchiveHost {
   readonly pace: Pace | undefined;
   /** Aborts when the host stops archiving. */
@@ -33,7 +33,7 @@ export interface Progress extends Pick<PublishedArchive, 'id' | 'state' | 'archi
   readonly fullWanted?: PublishedArchive['fullWanted'];
 }
 
-/** A `PlaceKeeper`, as its chores see it. */
+/** A `Location`, as its chores see it. */
 export interface KeptPlace {
   readonly shared: Shared;
   readonly place: Place;

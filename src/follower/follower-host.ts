@@ -14,7 +14,7 @@ import { type Claim, termOf } from './claim.ts';
 import { createPlaces, openKnownArchive } from './followed-archive.ts';
 import type { FollowedEpoch, FollowerContext, Term } from './follower-ports.ts';
 
-type Opening = Pick<ArchiveHost, 'openArchive' | 'openCopy'>;
+type Opening = Pick<ArchiveHost, 'openArchive' | 'openCopy' | 'takeOverCopy'>;
 
 export const PASS_MS = 1_000;
 
@@ -22,7 +22,7 @@ export const PASS_MS = 1_000;
 export function createFollowerHost(
   context: FollowerContext,
   followed: FollowedEpoch,
-  { openArchive, openCopy }: Opening,
+  opening: Opening,
 ): ArchiveHost {
   const { cluster, writer, clock } = context;
   const isLarge = (): boolean => cluster.isTooLargeToHash;
@@ -37,8 +37,7 @@ export function createFollowerHost(
     alwaysSigns: true,
     findsRestores: true,
     testsAtOnce: true,
-    openArchive,
-    openCopy,
+    ...opening,
     confirmTime: async (signal) => Math.min(clock.wallMs(), await context.readOtherClocks(signal)),
   };
 }

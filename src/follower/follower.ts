@@ -133,7 +133,7 @@ export class Follower {
 
   /** A disk that hangs must not keep the status from answering. Never rejects. */
   async saveBookmark(): Promise<void> {
-    const saved = this.#session?.upkeep.archive.role.spool.saveBookmark();
+    const saved = this.#session?.upkeep.saveBookmark();
     const { signal } = new AbortController();
     await withDeadline(this.#context.clock, BOOKMARK_MS_MAX, signal, async () => await saved).catch(
       () => undefined,

@@ -12,94 +12,61 @@ import { readRaftPosition } from '../backup/follow/raft-position.ts';
 import { type Archive, type Epoch, loadEpoch } from '../backup/log/archive.ts';
 import { findLogEnd } from '../backup/log/log-end.ts';
 import { boundedStore, limited } from '../backup/store/bounded-store.ts';
-import { backoffMs } from '../base/backoff.ts';
 import { withDeadline } from '../base/deadline.ts';
-import { describeError } from '../base/errors.ts';
 import { termOf } from './claim.ts';
 import { findNewestEpoch } from './followed-archive.ts';
 import type { FollowerMemory } from './follower-memory.ts';
 import type { FollowedEpoch, FollowerContext, Term } from './follower-ports.ts';
 
 const CALL_MS_MAX = 30_000;
-const RETRY_FIRST_MS = 500;
-const RETRY_MAX_MS = 10_000;
 
 interface UnlockedCopyOptions {
   readonly context: FollowerContext;
   readonly memory: FollowerMemory;
   readonly followed: FollowedEpoch;
-  readonly copy: PlaceAccess;
 }
 
 /** Decides whether a follower without the lock may write to the second location (rule F11). */
 export class UnlockedCopy {
   readonly #options: UnlockedCopyOptions;
-  readonly #signal: AbortSignal;
-  #admission: Promise<void> | null = null;
   /** Why this follower must leave the location to another. */
   #rival: string | null = null;
 
-  /** @param signal cancels all calls */
-  constructor(options: UnlockedCopyOptions, signal: AbortSignal) {
+  constructor(options: UnlockedCopyOptions) {
     this.#options = options;
-    this.#signal = signal;
     if (options.memory.term === null) this.#rival = 'this follower was not the writer when it stopped';
   }
 
-  /** Gives the location the spool as soon as that is allowed, also if etcd is away (rule F8). Never rejects. */
-  async run(): Promise<void> {
-    const { clock, log } = this.#options.context;
-
-    for (let tries = 1; !this.#signal.aborted && this.#rival === null; tries += 1) {
-      try {
-        return await this.#admit();
-      } catch (error) {
-        log.debug('cannot add the spool to the copy', { problem: describeError(error) });
-      }
-      await clock.sleep(backoffMs(tries, RETRY_FIRST_MS, RETRY_MAX_MS), this.#signal);
-    }
-  }
-
   /** Resolves with the term in which etcd may feed the location. Rejects unless etcd continues the location's end. */
-  async admitFeed(): Promise<Term> {
-    const { context, memory, followed, copy: place } = this.#options;
-    await this.#admit();
+  async admitFeed(place: PlaceAccess, signal: AbortSignal): Promise<Term> {
+    const { context, memory, followed } = this.#options;
 
-    const copy = await this.#open();
-    const epoch = copy && (await loadEpoch(copy, followed.epoch, this.#signal));
-    if (copy !== null && epoch !== null) await assertContinued(context, copy, epoch, this.#signal);
+    const copy = await this.#open(place, signal);
+    const epoch = copy && (await loadEpoch(copy, followed.epoch, signal));
+    if (copy !== null && epoch !== null) await assertContinued(context, copy, epoch, signal);
 
     const term = memory.term ?? (copy && epoch && termOf({ archive: copy, epoch, generation: 0 }));
     if (term !== null) return term;
     throw new ArchiveError('missing', `only the first location can begin the epoch in ${place.location}`);
   }
 
-  /** Succeeds once, because the feed's own signs of life would look like another writer's. */
-  #admit(): Promise<void> {
-    this.#admission ??= this.#takeOver().catch((error: unknown) => {
-      this.#admission = null;
-      throw error;
-    });
-    return this.#admission;
-  }
-
-  async #takeOver(): Promise<void> {
+  /** Comes before any feed, whose own signs of life would look like another writer's. */
+  async takeOver(place: PlaceAccess, signal: AbortSignal): Promise<void> {
     const { context, memory, followed } = this.#options;
-    const copy = this.#rival === null ? await this.#open() : null;
-    if (copy !== null) this.#rival = await findRival(context, copy, followed, memory.term, this.#signal);
+    const copy = this.#rival === null ? await this.#open(place, signal) : null;
+    if (copy !== null) this.#rival = await findRival(context, copy, followed, memory.term, signal);
 
     if (this.#rival !== null) {
       const hint = 'Bring back the first location, which decides who writes.';
       throw new ArchiveError('other-owner', this.#rival, { hint });
     }
     // The spool may begin just where another history ends in the copy (rule F2).
-    if (copy !== null && memory.isCopyCompared) await this.#addSpool(copy);
+    if (copy !== null && memory.isCopyCompared) await this.#addSpool(copy, signal);
   }
 
-  async #addSpool(copy: Archive): Promise<void> {
+  async #addSpool(copy: Archive, signal: AbortSignal): Promise<void> {
     const { context, followed } = this.#options;
     const { access, clock, ids, log } = context;
-    const signal = this.#signal;
     const epoch = await loadEpoch(copy, followed.epoch, signal);
     if (epoch === null) return;
 
@@ -113,13 +80,13 @@ export class UnlockedCopy {
   }
 
   /** Returns `null` if the location is empty, or has another archive, which the feed refuses. */
-  async #open(): Promise<Archive | null> {
-    const { context, followed, copy } = this.#options;
+  async #open(copy: PlaceAccess, signal: AbortSignal): Promise<Archive | null> {
+    const { context, followed } = this.#options;
     const { clock } = context;
     const limit = { place: copy.location, clock, callMsMax: CALL_MS_MAX };
 
-    const store = await limited(limit, this.#signal, (within) => copy.open(within));
-    const found = await archiveIn(boundedStore(store, clock, CALL_MS_MAX), this.#signal);
+    const store = await limited(limit, signal, (within) => copy.open(within));
+    const found = await archiveIn(boundedStore(store, clock, CALL_MS_MAX), signal);
     return found?.id === followed.archiveId ? found : null;
   }
 }

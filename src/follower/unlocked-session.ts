@@ -1,5 +1,4 @@
 import type { ClusterFacts } from '../archiving/host.ts';
-import type { Place } from '../archiving/places.ts';
 import { Upkeep } from '../archiving/upkeep.ts';
 import { readBookmark } from '../backup/archiver/bookmark.ts';
 import { findLastStretch, readSpoolFiles, type Stretch } from '../backup/archiver/spool-files.ts';
@@ -15,8 +14,8 @@ import type { FollowedEpoch, FollowerContext } from './follower-ports.ts';
 import { UnlockedCopy } from './unlocked-copy.ts';
 
 /**
- * The time in which a follower has started, and its first location is away (rule F11). It has a writer's upkeep, in which
- * that location never opens: the spool is filled, and the second location is fed. The follower goes on trying to get the
+ * The time in which a follower has started, and its first location is away (rule F11). Its upkeep has no lock, so it fills
+ * the spool, and feeds the second location. The follower goes on trying to get the
  * lock, and compares etcd with other ends for that, so the session has its own view of the cluster.
  */
 export class UnlockedSession {
@@ -25,7 +24,6 @@ export class UnlockedSession {
   readonly #context: FollowerContext;
   readonly #memory: FollowerMemory;
   readonly #followed: FollowedEpoch;
-  readonly #copy: UnlockedCopy | undefined;
   readonly #stop = new AbortController();
   readonly #ended: Promise<void>;
 
@@ -34,31 +32,27 @@ export class UnlockedSession {
     const cluster = new FollowedCluster(outer);
     const access: FollowerContext['access'] = {
       ...outer.access,
-      open: (signal) => orAborted(signal, new Promise<never>(() => undefined)),
       connect: (url, purpose) => checkedClient(connect(url, purpose), url, cluster),
       // Only the first location shows which ends the second must keep (rule F3).
       copy: copy && { ...copy, retain: null },
     };
     const context = { ...outer, access, cluster };
-    const unlocked = copy && new UnlockedCopy({ context, memory, followed, copy }, this.#stop.signal);
+    const unlocked = new UnlockedCopy({ context, memory, followed });
 
-    const refuse = (): Promise<never> => Promise.reject(new Error('this follower does not have the lock'));
     const host = createFollowerHost(context, followed, {
-      openArchive: refuse,
+      openArchive: null,
+      takeOverCopy: copy && ((signal) => unlocked.takeOver(copy, signal)),
       openCopy: async (place, signal) => {
-        const term = await (unlocked?.admitFeed() ?? refuse());
+        const term = await unlocked.admitFeed(place.access, signal);
         return await openCopyIn(context, place, { ...followed, ...term }, signal);
       },
     });
-    const [first, ...others] = host.places;
-    const places: readonly [Place, ...Place[]] = [{ ...first, open: refuse }, ...others];
 
-    this.upkeep = new Upkeep(context, { ...host, places });
+    this.upkeep = new Upkeep(context, host);
     this.cluster = cluster;
     this.#context = context;
     this.#memory = memory;
     this.#followed = followed;
-    this.#copy = unlocked;
     this.#ended = this.#run(this.#stop.signal);
   }
 
@@ -80,7 +74,6 @@ export class UnlockedSession {
     const stop = new AbortController();
     cluster.expect(await this.#readKnownEnd(signal));
     const running = Promise.all([cluster.run(stop.signal), this.upkeep.run(stop.signal)]);
-    const offering = orAborted(signal, this.#copy?.run() ?? Promise.resolve()).catch(() => undefined);
 
     // Another history may overtake the evidence against it, so the first verdict stands. Only the lock begins an epoch.
     while (!signal.aborted && cluster.divergence === null) {
@@ -94,15 +87,13 @@ export class UnlockedSession {
     // The next process then need not watch the second location.
     if (this.upkeep.feeder !== undefined) this.#addPass('ended');
     stop.abort();
-    await Promise.all([running, offering]);
+    await running;
   }
 
   #addPass(sign: ClusterFacts['sign']): void {
-    const { cluster, access } = this.#context;
-    const { end, members, revision } = cluster;
+    const { end, members, revision } = this.cluster;
     const facts = { ...this.#followed, clusterId: end?.clusterId, hasData: true, members, revision, sign };
 
-    this.upkeep.archive.halt({ state: 'away', problem: `${access.location} cannot be opened` });
     this.upkeep.shared.passes.add(facts);
     this.upkeep.afterPass(facts);
   }

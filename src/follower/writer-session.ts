@@ -45,7 +45,7 @@ export class WriterSession {
     this.#onPins = onPins;
 
     const { copy } = context.access;
-    const hasFailed = (): boolean => (this.upkeep.copy?.halted ?? null) !== null;
+    const hasFailed = (): boolean => (this.upkeep.second?.halted ?? null) !== null;
     const onCompared = (): Promise<void> => memory.noteCopyCompared();
     this.#copyWatch = copy && new CopyWatch({ context, claim, copy, hasFailed, onCompared });
 
@@ -74,7 +74,7 @@ export class WriterSession {
     ]);
 
     while (!signal.aborted && !this.#isFenced && this.#divergence === null) {
-      const archiver = this.upkeep.feeder ?? this.upkeep.archive.archiver;
+      const archiver = this.upkeep.feeder ?? this.upkeep.first.archiver;
       this.#addPass(isWatching(this.#context.cluster, archiver) ? 'living' : null);
       await clock.sleep(PASS_MS, signal);
     }
@@ -107,7 +107,7 @@ export class WriterSession {
   }
 
   get #isFenced(): boolean {
-    return this.#isReplaced || this.upkeep.archive.phase === 'stopped';
+    return this.#isReplaced || this.upkeep.lock === 'lost';
   }
 
   #addPass(sign: ClusterFacts['sign']): void {
@@ -123,7 +123,7 @@ export class WriterSession {
   /** The last sign lets a standby take over at once. */
   async #resign(): Promise<void> {
     const { signal } = new AbortController();
-    const { copy, feeder } = this.upkeep;
+    const { second, feeder } = this.upkeep;
     const problem = await this.#tryStore(LAST_STORE_MS_MAX, signal, async (within) => {
       await this.#renewPosition(within, { isLast: true });
       this.#addPass(this.#isFenced ? null : 'ended');
@@ -138,7 +138,7 @@ export class WriterSession {
         atMs: this.#context.clock.wallMs(),
         hasEnded: true,
       };
-      const opened = await copy?.place.open(within);
+      const opened = await second?.place.open(within);
       if (opened) await putSign(opened, sign, within);
     });
   }

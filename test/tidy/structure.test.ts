@@ -45,3 +45,17 @@ test.for([
 ])('%s is found in a file that does not own the field', (text) => {
   expect(writesByOthers([...schemas, { path: 'src/reconcile/space/a.ts', text }])).toHaveLength(1);
 });
+
+test('only the loop’s jobs start a writer of the backups, and no decision reads the published view', () => {
+  const hosts = files.filter(({ path }) => /^src\/(archiving|framework|follower)\//.test(path));
+  const using = (pattern: RegExp, among = hosts): readonly string[] =>
+    among.filter(({ text }) => pattern.test(text)).map(({ path }) => path);
+
+  const starters = using(/\b(startArchiver|new Copier|Spooler\.open)\(/);
+  expect(starters.filter((path) => path.startsWith('src/archiving/jobs/'))).toEqual(starters);
+  expect(starters).toHaveLength(3);
+  expect(using(/jobs\/\w+-job\.ts/)).toEqual(['src/archiving/upkeep.ts']);
+
+  const deciding = hosts.filter(({ path }) => /^src\/archiving\/(decide|loop|jobs\/|spool-state)/.test(path));
+  expect(using(/PublishedArchive|\bviewOf\b|\.view\(\)/, deciding)).toEqual([]);
+});

@@ -87,7 +87,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
     this.#upkeep = new Upkeep({ ...options, access }, this.#host);
     this.#closing = new ClosingWork(this.#upkeep);
     this.places = this.#host.places;
-    this.window = this.#upkeep.archive.watch.window;
+    this.window = this.#upkeep.first.watch.window;
   }
 
   /** Archives until `signal` aborts. Never rejects. */
@@ -102,7 +102,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
 
   afterPass(pass: ArchivePass): void {
     const { record, seen, decision } = pass;
-    const { shared, archive } = this.#upkeep;
+    const { shared, first } = this.#upkeep;
     const { passes } = this.#host;
     const before = this.#record ?? record;
     if (record.outage?.id !== before.outage?.id) this.#looks = [];
@@ -110,7 +110,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
     const cluster = deriveFacts(pass, shared.access, passes.newest);
     passes.add({ record, seen, decision, ...cluster });
     // The opening deletes the final backup of a restore that was cancelled.
-    if (cancelledRestores(record).at(-1) !== cancelledRestores(before).at(-1)) archive.reopen();
+    if (cancelledRestores(record).at(-1) !== cancelledRestores(before).at(-1)) first.reopen();
     if (record.epoch.token !== before.epoch.token) this.#host.beginAttempt(record, shared.ended);
     this.#upkeep.afterPass(cluster);
     this.#closing.afterPass(record);
@@ -124,7 +124,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
   /** Called before a new cluster is created. See {@link awaitEmptyPlaces}. */
   async assertNoArchive(onWait: OnWait, signal: AbortSignal): Promise<void> {
     const onProblem = (problem: string | null): void =>
-      this.#upkeep.archive.halt({ state: problem === null ? 'waiting' : 'away', problem });
+      this.#upkeep.first.halt({ state: problem === null ? 'waiting' : 'away', problem });
     await awaitEmptyPlaces({ ...this.#upkeep.shared, onProblem, onWait }, signal);
   }
 
@@ -141,7 +141,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
    * created yet.
    */
   async open(signal: AbortSignal): Promise<Archive | null> {
-    return await this.#upkeep.archive.place.open(signal);
+    return await this.#upkeep.first.place.open(signal);
   }
 
   /**
@@ -153,9 +153,9 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
     const record = await this.#host.passes.record(signal);
     // A restore first stores everything in the archive, so the copy cannot stand in for it.
     if (record.recovery?.kind === 'restore')
-      return [(await lookAt(this.#upkeep.archive.place, { clock, record }, signal)).seen];
+      return [(await lookAt(this.#upkeep.first.place, { clock, record }, signal)).seen];
     // Look in the order in which revisions move, so that none is missed on its way.
-    const inMemory = this.#upkeep.keepers.flatMap(({ archiver }) => archiver?.inMemory() ?? []);
+    const inMemory = this.#upkeep.locations.flatMap(({ archiver }) => archiver?.inMemory() ?? []);
     const spool = await lookAtSpool(access, clock, signal);
     const places =
       access.rehearsed && isBorrowed(access, record)
@@ -192,7 +192,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
 
   /** Waits until all buffered and spooled revisions are stored. Rejects if the archiver makes no progress. */
   async flush(signal: AbortSignal): Promise<void> {
-    await this.#upkeep.archive.role.flush(signal);
+    await this.#upkeep.first.flush(signal);
   }
 
   /** A linearizable read, from the first member that answers. Rejects if none does. */
@@ -217,12 +217,12 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
   }
 
   observe(): ObservedArchive {
-    const numbers = this.#upkeep.archive.role.numbers();
+    const numbers = this.#upkeep.first.numbers();
     // Report revision 0 until a restored epoch has a full backup. The epoch's log starts at the recovered revision, but
     // that revision may have come from a member's disk and be missing from the archive.
     const archived = this.#awaitsFirstFull(numbers) ? 0n : (numbers?.archivedRevision ?? 0n);
     // A copy that only follows must not speak for an archive that is still catching up.
-    const copied = this.#upkeep.feeder ? BigInt(this.#upkeep.copy?.progress().archivedRevision ?? 0) : 0n;
+    const copied = this.#upkeep.feeder ? (this.#upkeep.second?.observe().revision ?? 0n) : 0n;
     const closing = this.#closing.observe(this.#leading);
     return {
       archivedRevision: String(laterOf(archived, copied)),
@@ -230,7 +230,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
       ...(copied > 0n && !numbers?.archivedRevision && { isUnlocked: true }),
       verifiedFull: this.#upkeep.shared.fulls.newest,
       spooledRevision: numbers?.spooledRevision?.toString(),
-      lagMs: this.#upkeep.archive.lag.behindMs(numbers?.archivedRevision ?? 0n),
+      lagMs: this.#upkeep.first.lag.behindMs(numbers?.archivedRevision ?? 0n),
       ...(this.#upkeep.shared.access.rehearsed && { isRehearsal: true }),
       ...(closing && { closing }),
     };
@@ -257,7 +257,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
   }
 
   get #leading(): ArchiverStatus | null {
-    return this.#upkeep.feeder?.status() ?? this.#upkeep.archive.role.numbers();
+    return this.#upkeep.feeder?.status() ?? this.#upkeep.first.numbers();
   }
 
   #awaitsFirstFull(numbers: ArchiverStatus | null): boolean {

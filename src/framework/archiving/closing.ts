@@ -1,4 +1,4 @@
-import type { PlaceKeeper } from '../../archiving/place-keeper.ts';
+import type { Location } from '../../archiving/location.ts';
 import { lookAt, lookAtSpool, unreadable } from '../../archiving/places.ts';
 import type { Upkeep } from '../../archiving/upkeep.ts';
 import type { ArchiverStatus } from '../../backup/archiver/archiver-status.ts';
@@ -21,7 +21,7 @@ interface Round {
   readonly record: ClusterRecord;
   readonly sinceMs: number;
   readonly stop: AbortController;
-  readonly ends: Map<PlaceKeeper, Pick<LocationEnd, 'revision' | 'problem'>>;
+  readonly ends: Map<Location, Pick<LocationEnd, 'revision' | 'problem'>>;
   spool?: SpoolEnd;
   fence?: Closing['fence'];
   /** The revision of etcd's users and roles, which are in no log. */
@@ -64,9 +64,9 @@ export class ClosingWork {
     const signal = AbortSignal.any([round.stop.signal, ended]);
     this.#round = round;
 
-    for (const keeper of this.#upkeep.keepers)
+    for (const location of this.#upkeep.locations)
       void this.#repeat(PAUSE_MS_MAX, signal, async () => {
-        round.ends.set(keeper, await this.#findEnd(keeper, record, signal));
+        round.ends.set(location, await this.#findEnd(location, record, signal));
       });
     void this.#repeat(SPOOL_PAUSE_MS_MAX, signal, async () => {
       const isSettled = round.spool?.problem === null && round.spool.earlier.length === 0;
@@ -91,11 +91,11 @@ export class ClosingWork {
       state: round.state,
       epoch: round.record.epoch.number,
       waitedMs: runningClock(this.#upkeep.shared.clock).monotonicMs() - round.sinceMs,
-      locations: this.#upkeep.keepers.map((keeper) => ({
-        place: keeper.place.access.location,
+      locations: this.#upkeep.locations.map((location) => ({
+        place: location.place.access.location,
         problem: null,
-        takesWrites: ['starting', 'following'].includes(keeper.progress().state),
-        ...round.ends.get(keeper),
+        takesWrites: ['starting', 'following'].includes(location.progress().state),
+        ...round.ends.get(location),
       })),
       spool: round.spool && {
         ...round.spool,
@@ -145,18 +145,18 @@ export class ClosingWork {
 
   /** Never rejects. */
   async #findEnd(
-    keeper: PlaceKeeper,
+    location: Location,
     record: ClusterRecord,
     signal: AbortSignal,
   ): Promise<Pick<LocationEnd, 'revision' | 'problem'>> {
-    const { place, shared } = keeper;
-    keeper.archiver?.flush();
-    const { archivedRevision, lastFull } = keeper.progress();
+    const { place, shared } = location;
+    location.archiver?.flush();
+    const { archivedRevision, lastFull } = location.progress();
 
     // A copy that is refused may have other writes under the same revisions (rule F2).
-    const { halted } = keeper;
+    const { halted } = location;
     if (place.name === 'copy' && halted?.state === 'refused')
-      return { revision: '0', problem: halted.problem };
+      return { revision: '0', problem: String(halted.problem) };
 
     const { seen, archive } = await lookAt(place, { clock: shared.clock, record }, signal);
     if (seen.kind === 'unreadable') return { revision: '0', problem: seen.problem };
@@ -166,9 +166,9 @@ export class ClosingWork {
     try {
       const damage = archive && end && (await this.#findDamage(archive, epoch, lastFull?.name, signal));
       const revision = damage === null && end !== null ? end.revision : '0';
-      if (BigInt(revision) < BigInt(archivedRevision) && lastFull !== null) this.#mend(keeper);
+      if (BigInt(revision) < BigInt(archivedRevision) && lastFull !== null) this.#mend(location);
 
-      return { revision, problem: damage ?? this.#problemOf(keeper) };
+      return { revision, problem: damage ?? problemOf(location) };
     } catch (error) {
       return { revision: '0', problem: unreadable(error, place.access).problem };
     }
@@ -195,18 +195,13 @@ export class ClosingWork {
   }
 
   /** One new full backup makes up for whatever a place has lost. More of them would only fill it. */
-  #mend(keeper: PlaceKeeper): void {
+  #mend(location: Location): void {
     const { fulls } = this.#upkeep.shared;
-    if (this.#hasNewFull || keeper.progress().fullWanted != null) return;
+    if (this.#hasNewFull || location.progress().fullWanted != null) return;
 
     fulls.want('safeguard', 'the backups do not restore the last writes before an uninstall', () => {
       this.#hasNewFull = true;
     });
-  }
-
-  #problemOf(keeper: PlaceKeeper): string | null {
-    const view = this.#upkeep.view();
-    return (keeper === this.#upkeep.archive ? view : view.copy)?.problem ?? null;
   }
 
   async #findSpoolEnd({ archive, epoch }: ClusterRecord, signal: AbortSignal): Promise<SpoolEnd> {
@@ -225,4 +220,11 @@ export class ClosingWork {
       problem: problem ?? (foreign ? `it has files of the archive ${foreign.archiveId}` : null),
     };
   }
+}
+
+function problemOf(location: Location): string | null {
+  const { problem, findings } = location.observe();
+  const shown = findings.takeover ?? problem;
+
+  return shown === null ? null : String(shown);
 }

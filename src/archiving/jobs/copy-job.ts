@@ -1,23 +1,13 @@
-import { Copier } from '../backup/copy/copier.ts';
-import { openCopy } from '../backup/copy/open-copy.ts';
-import { type Archive, type Epoch, openArchive } from '../backup/log/archive.ts';
-import type { Full } from '../backup/log/full.ts';
-import { UpkeepPass } from '../backup/pass/upkeep-pass.ts';
-import type { UpkeepStatus } from '../backup/pass/upkeep-status.ts';
-import { describeError } from '../base/errors.ts';
-import { isInUse, type PublishedCopy } from '../protocol/api/archive-view.ts';
-import type { PlaceKeeper, Role } from './place-keeper.ts';
-import type { Shared } from './shared.ts';
-import { targetIn } from './store-opening.ts';
-
-/** What is known of the copy's newest epoch. */
-export interface CopyProgress extends Pick<PublishedCopy, 'state' | 'problem'> {
-  readonly epoch: number | undefined;
-  /** See `copiedRevision`. */
-  readonly revision: bigint;
-  readonly lastFull: Full | null;
-  readonly tests: UpkeepStatus | undefined;
-}
+import { Copier } from '../../backup/copy/copier.ts';
+import { openCopy } from '../../backup/copy/open-copy.ts';
+import { type Archive, type Epoch, openArchive } from '../../backup/log/archive.ts';
+import { UpkeepPass } from '../../backup/pass/upkeep-pass.ts';
+import { orAborted } from '../../base/deadline.ts';
+import { describeError } from '../../base/errors.ts';
+import { isInUse } from '../../protocol/api/archive-view.ts';
+import type { CopyProgress, SecondLocation, SecondWriter } from '../second-location.ts';
+import type { Shared } from '../shared.ts';
+import { targetIn } from '../store-opening.ts';
 
 /** The pause between two rounds is a multiple of the last one's duration, because the archiver shares the processor. */
 const PAUSE = { factor: 3, msMin: 1_000, msMax: 15_000 };
@@ -29,10 +19,10 @@ const AFTER_CHANGE_MS = 10_000;
 const UPKEEP_LIMITS = { logBytesPerFull: null, testCatchUpMs: 5 * 60_000 };
 const DAMAGE_REPORTED_MAX = 20;
 
-/** Copies what the archiver has stored. */
-export class CopyFollower {
-  readonly #keeper: PlaceKeeper;
-  readonly #first: Role;
+/** Writes the second location from the first. */
+export class CopyJob implements SecondWriter {
+  readonly pause = { firstMs: 1_000, msMax: 30_000 };
+  readonly #second: SecondLocation;
   #state: 'starting' | 'following' = 'starting';
   #copier: Copier | null = null;
   #upkeep: {
@@ -44,9 +34,22 @@ export class CopyFollower {
   readonly #damage = new Set<string>();
   #news = { full: false, damage: false };
 
-  constructor(keeper: PlaceKeeper, first: Role) {
-    this.#keeper = keeper;
-    this.#first = first;
+  constructor(second: SecondLocation) {
+    this.#second = second;
+  }
+
+  /** It has no revisions of its own to store, and may hang in the first location. So its end is not awaited. */
+  async run(signal: AbortSignal): Promise<void> {
+    const failed = new AbortController();
+
+    await orAborted(signal, this.#copy(AbortSignal.any([signal, failed.signal]))).finally(() =>
+      failed.abort(),
+    );
+  }
+
+  onFailure(error: unknown): 'steady' | 'failing' {
+    this.#second.noteFailure(error);
+    return this.#state === 'following' ? 'steady' : 'failing';
   }
 
   progress(): CopyProgress {
@@ -63,12 +66,15 @@ export class CopyFollower {
     };
   }
 
-  /** Copies until `signal` aborts. May be called again after a failure. */
-  async run(signal: AbortSignal): Promise<void> {
+  async #copy(signal: AbortSignal): Promise<void> {
     this.#state = 'starting';
-    const { access, passes, pace, clock, ids } = this.#keeper.shared;
+    const { access, passes, pace, clock, ids } = this.#second.shared;
     const store = await (access.openToRead?.(signal) ?? access.open(signal));
-    const from = await openArchive(store, { archiveId: this.#first.progress().id, owner: null }, signal);
+    const from = await openArchive(
+      store,
+      { archiveId: this.#second.first.progress().id, owner: null },
+      signal,
+    );
     const to = await this.#open(from, signal);
     const onFull = (): void => {
       this.#news.full = true;
@@ -77,7 +83,7 @@ export class CopyFollower {
     const rest = async (epoch: number): Promise<void> => {
       if (epoch === passes.newest?.epoch) await pace?.rest();
     };
-    const { policy } = this.#keeper.place.access;
+    const { policy } = this.#second.place.access;
     const copier = new Copier(
       { from, to, clock, ids, policy, onFull, rest: pace && rest, onDamage: this.#onDamage, skipsKeys: true },
       signal,
@@ -91,7 +97,7 @@ export class CopyFollower {
     let paidUntilMs = 0;
     try {
       while (!signal.aborted) {
-        const [view, startMs] = [this.#first.progress(), clock.monotonicMs()];
+        const [view, startMs] = [this.#second.first.progress(), clock.monotonicMs()];
         const { epoch, recoveries } = passes.newest ?? {};
         const version = JSON.stringify([view.lastFull?.name, view.gaps.at(-1), epoch, recoveries]);
         if (version !== last.version) last = { ...last, version, changedMs: startMs };
@@ -112,9 +118,9 @@ export class CopyFollower {
   }
 
   async #open(from: Archive, signal: AbortSignal): Promise<Archive> {
-    const to = await openCopy(from, await targetIn(this.#keeper.place, signal), signal);
+    const to = await openCopy(from, await targetIn(this.#second.place, signal), signal);
 
-    return await this.#keeper.admit(to, signal);
+    return await this.#second.admit(to, signal);
   }
 
   async #copyAll(copier: Copier, to: Archive, signal: AbortSignal): Promise<void> {
@@ -124,7 +130,7 @@ export class CopyFollower {
     const news = this.#news;
     this.#news = { full: false, damage: false };
     if (news.damage && current?.lacksFull === true)
-      askForFull(this.#keeper.shared, 'the second backup location has met damage in the archive');
+      askForFull(this.#second.shared, 'the second backup location has met damage in the archive');
     if (current === null || current.revision === 0n) return;
 
     const isKept = this.#upkeep?.epoch === current.epoch.document.epoch && !this.#upkeep.signal.aborted;
@@ -133,7 +139,7 @@ export class CopyFollower {
   }
 
   #startUpkeep(archive: Archive, epoch: Epoch, ended: AbortSignal): void {
-    const { shared } = this.#keeper;
+    const { shared } = this.#second;
     const { clock, log: logger } = shared;
     this.#upkeep?.stop.abort();
     const stop = new AbortController();
@@ -143,7 +149,7 @@ export class CopyFollower {
     const pass = new UpkeepPass({
       source: null,
       target: { archive, epoch },
-      policy: { ...this.#keeper.policyFor(archive), fullSchedule: null, testsAtOnce: true },
+      policy: { ...this.#second.policyFor(archive), fullSchedule: null, testsAtOnce: true },
       limits: UPKEEP_LIMITS,
       onFailedTest: () => askForFull(shared, 'a test restore of the second backup location has failed'),
       clock,
@@ -159,8 +165,8 @@ export class CopyFollower {
     if (this.#damage.size === DAMAGE_REPORTED_MAX) this.#damage.clear();
     this.#damage.add(problem);
     this.#news.damage = true;
-    this.#keeper.shared.log.warn('the archive is damaged', { problem });
-    this.#keeper.shared.report(
+    this.#second.shared.log.warn('the archive is damaged', { problem });
+    this.#second.shared.report(
       'the second backup location has left out a damaged part of the archive',
       problem,
     );

@@ -1,0 +1,133 @@
+import type { Archiver } from '../backup/archiver/archiver.ts';
+import { ArchiveError } from '../backup/errors.ts';
+import type { Full } from '../backup/log/full.ts';
+import { hasCode, hintOf } from '../base/errors.ts';
+import { option, sentences } from '../base/message.ts';
+import { isInUse } from '../protocol/api/archive-view.ts';
+import type { FirstLocation } from './first-location.ts';
+import type { ClusterFacts } from './host.ts';
+import type { Assignment, Job } from './jobs/job.ts';
+import { Lag } from './lag.ts';
+import { Location, WAITING } from './location.ts';
+import type { SecondJob, SeenSecond } from './observation.ts';
+import { type Place, unreadable } from './places.ts';
+import type { Progress } from './shared.ts';
+
+/** What is known of the second location's newest epoch. */
+export interface CopyProgress extends Pick<SeenSecond, 'state' | 'problem' | 'revision' | 'tests'> {
+  readonly epoch: number | undefined;
+  readonly lastFull: Full | null;
+}
+
+export interface SecondWriter extends Job {
+  readonly archiver?: Archiver | undefined;
+  /** @param known what the last pass has found, perhaps from an earlier job */
+  progress(known: CopyProgress): CopyProgress;
+}
+
+export const NOTHING_COPIED: CopyProgress = {
+  state: 'starting',
+  problem: null,
+  epoch: undefined,
+  revision: 0n,
+  lastFull: null,
+  tests: undefined,
+};
+
+/** The next turn mends these by itself. */
+const TRANSIENT: ReadonlySet<ArchiveError['code']> = new Set(['fenced', 'missing']);
+
+/** `--archive-copy` follows the first location, and the members feed it while that is away. Nothing flows back from it. */
+export class SecondLocation extends Location {
+  readonly first: FirstLocation;
+  isAppended = false;
+  readonly #assignment: Assignment<SecondJob, SecondWriter>;
+  #known = NOTHING_COPIED;
+
+  constructor(first: FirstLocation, place: Place, assignment: Assignment<SecondJob, SecondWriter>) {
+    super(first.shared, place);
+    this.first = first;
+    this.#assignment = assignment;
+  }
+
+  get archiver(): Archiver | undefined {
+    return this.#assignment.job?.archiver;
+  }
+
+  reopen(): void {
+    this.#assignment.restart();
+  }
+
+  beginEpoch(): void {
+    this.lag = new Lag(this.shared.clock);
+  }
+
+  notePass({ revision }: ClusterFacts): void {
+    this.#known = this.#reported();
+    if (this.#isWorking(this.#known)) this.halted = null;
+
+    this.lag.note(this.first.numbers()?.archivedRevision ?? 0n, this.#known.revision);
+    this.lag.note(revision, this.#known.revision);
+  }
+
+  noteFailure(error: unknown): void {
+    const isRefusal = error instanceof ArchiveError && !TRANSIENT.has(error.code);
+    const { problem: cause } = unreadable(error, this.place.access);
+    const hint = isRefusal ? hintOf(error, '') : '';
+    const wayOn = hasCode(error, 'other-archive', 'other-history')
+      ? sentences` Restore what you need, and then change ${option('--archive-copy')}.`
+      : '';
+    const problem = hint === '' ? cause : sentences`${cause}. ${hint}${wayOn}`;
+
+    if (String(problem) !== String(this.halted?.problem))
+      this.shared.log.warn('failed to copy the archive; retrying', { problem: String(problem) });
+    this.halted = { state: isRefusal ? 'refused' : 'away', problem };
+  }
+
+  observe(): SeenSecond {
+    const { state, problem, revision, tests } = this.#shown();
+    const { name, phase } = this.#assignment;
+
+    return {
+      location: this.place.access.location,
+      state,
+      problem,
+      job: name,
+      isRunning: phase === 'running',
+      isAppended: this.isAppended,
+      isFed: this.archiver !== undefined,
+      revision,
+      lagMs: this.lag.behindMs(revision),
+      tests,
+      findings: this.findings(),
+    };
+  }
+
+  progress(): Progress {
+    const { state, revision, lastFull } = this.#shown();
+    const id = this.shared.passes.newest?.archiveId ?? null;
+
+    return { id, state, archivedRevision: String(revision), lastFull, gaps: [] };
+  }
+
+  #shown(): CopyProgress {
+    const reported = this.#reported();
+    const { name } = this.#assignment;
+    const isWaiting = name === 'none' || (name === 'copy' && !isInUse(this.first.progress()));
+    if (isWaiting) return { ...reported, ...WAITING };
+
+    return this.#isWorking(reported) ? reported : { ...reported, ...this.halted };
+  }
+
+  /** Knows nothing but the state while the location is in an earlier epoch. */
+  #reported(): CopyProgress {
+    const found = this.#assignment.job?.progress(this.#known) ?? { ...this.#known, state: 'starting' };
+    if (found.epoch === this.shared.passes.newest?.epoch) return found;
+
+    return { ...found, revision: 0n, lastFull: null, tests: undefined };
+  }
+
+  #isWorking({ state }: CopyProgress): boolean {
+    return this.#assignment.phase === 'running' && state !== 'starting';
+  }
+}
