@@ -29,6 +29,7 @@ export class FormatKeeper {
   #due: { readonly revision: bigint; readonly atMs: number } | null = null;
   #notBeforeMs = 0;
   #failures = 0;
+  #working = Promise.resolve();
   #reportedRule: string | undefined;
   #retention: PublishedRetention | undefined;
 
@@ -43,7 +44,14 @@ export class FormatKeeper {
     if (!isInUse(view) || view.lastFull === null || nowMs < this.#notBeforeMs || shared.ended.aborted) return;
     const due = this.#due;
     const hasGrown = due !== null && nowMs >= due.atMs && BigInt(view.archivedRevision) >= due.revision;
-    if (hasGrown || view.lastFull.name !== this.#openedAfter) void this.#work(view.lastFull.name);
+    if (hasGrown || view.lastFull.name !== this.#openedAfter) this.#working = this.#work(view.lastFull.name);
+  }
+
+  /** For a location that is out of use, and whose log is about to be written again. Resolves once no packer runs. */
+  async forgetLog(): Promise<void> {
+    await this.#working;
+
+    this.#openedAfter = undefined;
   }
 
   /** What the place keeps, or `undefined` while that is not read, or cannot be. */

@@ -11,7 +11,7 @@ import {
 } from '../backup/catalogue/catalogue.ts';
 import { findUnpassedLosses, problemsIn } from '../backup/catalogue/check.ts';
 import { isCurrent } from '../backup/catalogue/listing.ts';
-import { type FoundLoss, findLosses, settleLosses, withFound } from '../backup/catalogue/losses.ts';
+import { type FoundLoss, findLosses, isLack, settleLosses, withFound } from '../backup/catalogue/losses.ts';
 import { PresentLog } from '../backup/catalogue/present-log.ts';
 import {
   readCatalogue,
@@ -72,6 +72,8 @@ export class PlaceCheck {
   /** A log that is too long to be listed whole is listed after each full backup in turn. */
   #turn = 0;
   #suspected: readonly string[] = [];
+  /** What only the first location has, or `null` until the two have been compared. */
+  lacks: readonly FoundLoss[] | null = null;
 
   constructor(
     shared: Pick<Shared, 'versions' | 'pace' | 'clock' | 'log'>,
@@ -84,7 +86,12 @@ export class PlaceCheck {
   }
 
   get losses(): readonly Loss[] {
-    return this.#catalogue.losses;
+    return this.#withLacks(this.#catalogue.losses);
+  }
+
+  /** Its segments are about to be written again. */
+  forgetLog(): void {
+    this.#present = null;
   }
 
   /** Surveys the place. Returns `null` if others keep changing it, so that a loss cannot be told from a pruning. */
@@ -204,8 +211,9 @@ export class PlaceCheck {
       current === undefined ? null : truncated.length === 0 && reaches(current, reported);
 
     const holes = survey.epochs.flatMap((epoch) => lostSegmentsIn(archive, epoch));
-    const found = [...opened.setback, ...absent, ...holes, ...truncated];
-    const losses = settleLosses(withFound(entered.losses, found), {
+    const known = this.#withLacks(entered.losses);
+    const found = [...opened.setback, ...absent, ...holes, ...truncated, ...known.filter(isLack)];
+    const losses = settleLosses(withFound(known, found), {
       found,
       reachesPresent: reachesPresent === true,
       nowMs,
@@ -219,6 +227,15 @@ export class PlaceCheck {
     ];
     const damage = problems.map(({ problem }) => problem);
     return { catalogue: { ...entered, losses }, check: { survey, damage, reachesPresent } };
+  }
+
+  #withLacks(losses: readonly Loss[]): readonly Loss[] {
+    const { lacks } = this;
+    if (lacks === null) return losses;
+
+    const stays = (loss: Loss): boolean =>
+      !isLack(loss) || lacks.some(({ problem }) => problem === loss.problem);
+    return withFound(losses.filter(stays), lacks);
   }
 
   async #findTruncated(

@@ -1,4 +1,5 @@
-import { warns } from '../backup/catalogue/losses.ts';
+import { lossOfLack, warns } from '../backup/catalogue/losses.ts';
+import type { LackingRevisions } from '../backup/copy/shortfall.ts';
 import type { Archive } from '../backup/log/archive.ts';
 import type { ArchiveSurvey } from '../backup/upkeep/survey.ts';
 import { withDeadline } from '../base/deadline.ts';
@@ -75,6 +76,7 @@ export class PlaceWatch {
   /** How often the archive has been found out of use. */
   #ticksAway = 0;
   #waiting = Promise.resolve();
+  #reading = Promise.resolve();
   #isInUse = false;
   /** As the writer has opened it. */
   #written: Archive | null = null;
@@ -122,6 +124,20 @@ export class PlaceWatch {
   async afterWriting(): Promise<void> {
     if (this.#written === null || !this.#isInUse || this.#hungAt !== null) return;
     await this.#checkEnd(this.#written, END_CHECK_MS.stop, new AbortController().signal);
+  }
+
+  /** The status names them at once, and the next survey enters them in the catalogue. */
+  noteLacks(lacks: readonly LackingRevisions[]): void {
+    this.#check.lacks = lacks.slice(-DAMAGE_SHOWN_MAX).map(lossOfLack);
+    if (lacks.length > 0) this.#lastSurvey = { ...this.#lastSurvey, version: '' };
+  }
+
+  /** For a location that is out of use, and whose log is about to be written again. Resolves once no check runs. */
+  async forgetLog(): Promise<void> {
+    this.#isInUse = false;
+    await this.#reading;
+
+    this.#check.forgetLog();
   }
 
   published(): Exclude<PublishedArchive['lastSurvey'], undefined> {
@@ -185,7 +201,10 @@ export class PlaceWatch {
 
   #start(view: Progress, scope: 'whole' | 'present'): void {
     const { clock, ended } = this.#kept.shared;
-    this.#waiting = withDeadline(clock, WAIT_MS, ended, () => this.#read(view, scope)).catch(() => undefined);
+    const reading = this.#read(view, scope);
+
+    this.#reading = reading;
+    this.#waiting = withDeadline(clock, WAIT_MS, ended, () => reading).catch(() => undefined);
   }
 
   async #read(before: Progress, scope: 'whole' | 'present'): Promise<void> {

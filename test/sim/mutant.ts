@@ -37,6 +37,7 @@ type Replacements<Module> = {
 export interface Modules {
   'src/assessment/outage-status.ts': typeof import('../../src/assessment/outage-status.ts');
   'src/backup/archiver/archiver.ts': typeof import('../../src/backup/archiver/archiver.ts');
+  'src/backup/copy/backfill.ts': typeof import('../../src/backup/copy/backfill.ts');
   'src/archiving/catalogue-versions.ts': { isSame(): boolean };
   'src/backup/catalogue/losses.ts': typeof import('../../src/backup/catalogue/losses.ts');
   'src/backup/catalogue/pruned.ts': typeof import('../../src/backup/catalogue/pruned.ts');

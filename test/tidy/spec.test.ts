@@ -74,7 +74,7 @@ describe('docs/contributing/spec', () => {
   it('has a row with a test for every rule', () => {
     const page = files.get('docs/contributing/spec/invariants.md') ?? '';
     const tested = page.match(/(?<=^\| )[SEHMFD]\d+(?= \|.*\.test\.ts\) \|$)/gm);
-    expect(new Set(tested)).toEqual(new Set(numbered({ S: 9, E: 10, H: 14, M: 9, F: 11, D: 7 })));
+    expect(new Set(tested)).toEqual(new Set(numbered({ S: 9, E: 10, H: 14, M: 9, F: 12, D: 7 })));
   });
 
   it('quotes constants with their current values', () => {

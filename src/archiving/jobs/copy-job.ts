@@ -1,4 +1,5 @@
 import { Copier } from '../../backup/copy/copier.ts';
+import type { CopierOptions } from '../../backup/copy/epoch-copier.ts';
 import { openCopy } from '../../backup/copy/open-copy.ts';
 import { type Archive, type Epoch, openArchive } from '../../backup/log/archive.ts';
 import { UpkeepPass } from '../../backup/pass/upkeep-pass.ts';
@@ -8,6 +9,7 @@ import { isInUse } from '../../protocol/api/archive-view.ts';
 import type { CopyProgress, SecondLocation, SecondWriter } from '../second-location.ts';
 import type { Shared } from '../shared.ts';
 import { targetIn } from '../store-opening.ts';
+import { GapFiller } from './gap-filler.ts';
 
 /** The pause between two rounds is a multiple of the last one's duration, because the archiver shares the processor. */
 const PAUSE = { factor: 3, msMin: 1_000, msMax: 15_000 };
@@ -23,6 +25,7 @@ const DAMAGE_REPORTED_MAX = 20;
 export class CopyJob implements SecondWriter {
   readonly pause = { firstMs: 1_000, msMax: 30_000 };
   readonly #second: SecondLocation;
+  readonly #filler: GapFiller;
   #state: 'starting' | 'following' = 'starting';
   #copier: Copier | null = null;
   #upkeep: {
@@ -36,15 +39,19 @@ export class CopyJob implements SecondWriter {
 
   constructor(second: SecondLocation) {
     this.#second = second;
+    this.#filler = new GapFiller(second);
   }
 
-  /** It has no revisions of its own to store, and may hang in the first location. So its end is not awaited. */
+  /** It has no revisions of its own to store, and may hang in the first location. So only a deletion is awaited. */
   async run(signal: AbortSignal): Promise<void> {
     const failed = new AbortController();
 
-    await orAborted(signal, this.#copy(AbortSignal.any([signal, failed.signal]))).finally(() =>
-      failed.abort(),
-    );
+    try {
+      await orAborted(signal, this.#copy(AbortSignal.any([signal, failed.signal])));
+    } finally {
+      failed.abort();
+      await this.#filler.rewinding;
+    }
   }
 
   onFailure(error: unknown): 'steady' | 'failing' {
@@ -84,10 +91,19 @@ export class CopyJob implements SecondWriter {
       if (epoch === passes.newest?.epoch) await pace?.rest();
     };
     const { policy } = this.#second.place.access;
-    const copier = new Copier(
-      { from, to, clock, ids, policy, onFull, rest: pace && rest, onDamage: this.#onDamage, skipsKeys: true },
-      signal,
-    );
+    const reports = { onFull, onDamage: this.#onDamage };
+    const options: CopierOptions = {
+      from,
+      to,
+      clock,
+      ids,
+      policy,
+      ...reports,
+      rest: pace && rest,
+      skipsKeys: true,
+    };
+    const copier = new Copier(options, signal);
+    this.#filler.noteChange();
     this.#copier = copier;
     onFull();
     let last = { archived: '', version: '', changedMs: 0, allMs: 0 };
@@ -106,7 +122,7 @@ export class CopyJob implements SecondWriter {
         if (isInUse(view) && (wantsAll || (isAffordable && view.archivedRevision !== last.archived))) {
           if (isAffordable) paidUntilMs = Math.max(paidUntilMs, startMs) + roundMs;
           const isDone = !wantsAll && (await copier.current?.copyLog({ stopsAtGap: true })) === true;
-          if (!isDone) await this.#copyAll(copier, to, signal);
+          if (!isDone && (await this.#copyAll(copier, options, signal)) === 'rewound') return;
           last = { ...last, archived: view.archivedRevision, allMs: isDone ? last.allMs : startMs };
         }
         const pauseMs = PAUSE.factor * (clock.monotonicMs() - startMs);
@@ -123,19 +139,38 @@ export class CopyJob implements SecondWriter {
     return await this.#second.admit(to, signal);
   }
 
-  async #copyAll(copier: Copier, to: Archive, signal: AbortSignal): Promise<void> {
+  async #copyAll(copier: Copier, options: CopierOptions, signal: AbortSignal): Promise<'copied' | 'rewound'> {
     await copier.copyAll();
+    if (await this.#fillGaps(copier, options, signal)) return 'rewound';
+
     this.#state = 'following';
     const { current } = copier;
     const news = this.#news;
     this.#news = { full: false, damage: false };
     if (news.damage && current?.lacksFull === true)
       askForFull(this.#second.shared, 'the second backup location has met damage in the archive');
-    if (current === null || current.revision === 0n) return;
+    if (current === null || current.revision === 0n) return 'copied';
 
     const isKept = this.#upkeep?.epoch === current.epoch.document.epoch && !this.#upkeep.signal.aborted;
-    if (!isKept) this.#startUpkeep(to, current.epoch, signal);
+    if (!isKept) this.#startUpkeep(options.to, current.epoch, signal);
     if (!isKept || news.full) this.#upkeep?.pass.noteCopied(current.newestFull ?? null);
+    return 'copied';
+  }
+
+  async #fillGaps(copier: Copier, options: CopierOptions, signal: AbortSignal): Promise<boolean> {
+    const { current } = copier;
+    if (this.#news.damage) this.#filler.noteChange();
+    if (this.#news.full) this.#filler.noteFull();
+    if (current === null) return false;
+
+    const stopCopying = async (): Promise<void> => {
+      this.#state = 'starting';
+      this.#copier = null;
+      this.#upkeep?.stop.abort();
+      await Promise.all([copier.close(), this.#upkeep?.pass.idle()]);
+    };
+    const ask = (reason: string): void => askForFull(this.#second.shared, reason);
+    return await this.#filler.fill({ options, current, askForFull: ask, stopCopying }, signal);
   }
 
   #startUpkeep(archive: Archive, epoch: Epoch, ended: AbortSignal): void {

@@ -1,4 +1,5 @@
 import { DAY_MS } from '../../base/duration.ts';
+import { describeLack, type LackingRevisions } from '../copy/shortfall.ts';
 import { isDamage } from '../errors.ts';
 import { fullDataKey, logPrefix, packsPrefix, segmentKey } from '../format/object-keys.ts';
 import { type Archive, loadEpoch } from '../log/archive.ts';
@@ -109,6 +110,18 @@ async function lossesOfLog(
   );
   return isHidden ? [] : losses;
 }
+
+const LACK = 'lacks-';
+
+/** Revisions that a second location has not got, although the first has them (rule F12). */
+export function lossOfLack(lack: LackingRevisions): FoundLoss {
+  const { epoch, from, to } = lack;
+  const problem = `${describeLack(lack)} there, but only from the first location`;
+
+  return { object: `${logPrefix(epoch)}${LACK}${from}`, problem, epoch, revision: String(to), lasts: false };
+}
+
+export const isLack = ({ object, epoch }: FoundLoss): boolean => object.startsWith(logPrefix(epoch) + LACK);
 
 /** A loss warns until the present can be restored again, and for a day after. */
 export const warns = ({ mendedAtMs }: Loss, nowMs: number): boolean =>

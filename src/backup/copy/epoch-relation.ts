@@ -49,6 +49,21 @@ export function hasOwnWrites(relation: Relation): boolean {
   return relation === 'ahead' || relation === 'other';
 }
 
+/** Whether both locations are seen to have the same writes under each of these revisions. */
+export async function hasSameWrites(
+  { from, to }: Pair,
+  epoch: number,
+  revisions: readonly bigint[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const copy = await readSide(to, epoch, signal);
+  const original = await readSide(from, epoch, signal);
+
+  for (const revision of new Set(revisions))
+    if ((await compareAt(original, copy, revision, signal)) !== 'equal') return false;
+  return true;
+}
+
 async function relate({ from, to }: Pair, epoch: number, signal: AbortSignal): Promise<Relation> {
   if ((await loadEpoch(to, epoch, signal)) === null) return 'behind';
 

@@ -6,14 +6,18 @@ import { type Full, revisionOf } from '../log/full.ts';
 import { segmentFrom } from '../log/log-listing.ts';
 import { headerOf } from '../log/log-segments.ts';
 import { branchesOf } from '../restore/ancestry.ts';
-import type { ArchiveSurvey, EpochSurvey } from '../upkeep/survey.ts';
+import type { ArchiveSurvey } from '../upkeep/survey.ts';
 
 /* Compares what two archives list as restorable. */
 
+export interface LackingRevisions {
+  readonly epoch: number;
+  readonly from: bigint;
+  readonly to: bigint;
+}
+
 /** A full backup or a range of revisions that the original restores, and the copy does not. */
-export type Lack =
-  | { readonly epoch: number; readonly full: string }
-  | { readonly epoch: number; readonly from: bigint; readonly to: bigint };
+export type Lack = { readonly epoch: number; readonly full: string } | LackingRevisions;
 
 export interface Shortfall {
   readonly lacks: readonly Lack[];
@@ -101,11 +105,13 @@ function lastingFulls({ epochs }: ArchiveSurvey): readonly Full[] {
 }
 
 /** Returns the stretches from `first` to `last` that lie in none of the ranges. */
-function uncovered(
+export function uncovered(
   first: bigint,
   last: bigint,
-  ranges: EpochSurvey['restorable'],
+  ranges: readonly { readonly from: string | bigint; readonly to: string | bigint }[],
 ): readonly { readonly from: bigint; readonly to: bigint }[] {
+  if (first > last) return [];
+
   const parts = [];
   let next = first;
   for (const range of ranges) {

@@ -6,6 +6,8 @@ import { FollowerWorld } from './follower-world.ts';
 import { OUTAGE_FAULTS } from './outage-faults.ts';
 
 const COMMON_FAULTS = ['etcd changes', 'etcd changes', 'restart in an outage'];
+const COMPARE_MS = 5_000;
+const COMPARE_MS_MAX = 120_000;
 const FAULT_NAMES = Object.keys(FOLLOWER_FAULTS);
 
 /** The scenario `follower`, which has no Mesos and no scheduler. With `fault`, it has two followers and only that fault. */
@@ -49,6 +51,7 @@ async function play(world: FollowerWorld, faults: readonly string[]): Promise<vo
     await fault(world, writer);
     await settle(world);
     checks.record(archive);
+    if (archive.copy !== null) await assertCopiedOrNamed(world);
   }
 
   world.say('no more faults');
@@ -59,6 +62,25 @@ async function play(world: FollowerWorld, faults: readonly string[]): Promise<vo
     await world.runUntil('the copy has caught up', isCopied, 120_000);
   }
   await checks.assertAtEnd(archive, etcd.current);
+}
+
+/** Rule F12. A log that is being copied again is short for a moment, so a difference must last to count. */
+async function assertCopiedOrNamed(world: FollowerWorld): Promise<void> {
+  const { etcd, archive, checks } = world;
+
+  for (let waitedMs = 0; ; waitedMs += COMPARE_MS) {
+    const copy = (await world.awaitWriter()).follower?.view().archive.copy;
+    const named = [...(copy?.lastSurvey?.damage.join() ?? '').matchAll(/revisions? (\d+)(?: to (\d+))? of/g)];
+    const isNamed = (revision: number): boolean =>
+      named.some(([, from, to = from]) => Number(from) <= revision && revision <= Number(to));
+
+    const silent = (await checks.findLacking(archive)).filter((revision) => !isNamed(revision));
+    if (silent.length === 0 || copy?.state === 'refused') return;
+
+    const lacks = `the copy lacks revisions ${silent.join(', ')} of ${etcd.revision}`;
+    assert(waitedMs < COMPARE_MS_MAX, `F12 violated: ${lacks}, and the status does not say so`);
+    await world.run(COMPARE_MS);
+  }
 }
 
 /** Mends everything. One writer must remain while the cluster is idle, and must then archive new writes. */

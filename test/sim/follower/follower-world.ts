@@ -42,6 +42,7 @@ export class FollowerWorld {
   hasRoom = true;
   isConditional = true;
   keepsVersions = false;
+  isPruned = true;
   /** Called when the archive has stored an object, before its writer knows. */
   onWritten: ((key: string) => void) | null = null;
 
@@ -127,7 +128,7 @@ export class FollowerWorld {
       ({ retain }: PlaceAccess): PlaceAccess['retain'] =>
       async (...args) => {
         this.checks.record(this.archive);
-        await retain?.(...args);
+        if (this.isPruned) await retain?.(...args);
       };
 
     return {

@@ -69,6 +69,22 @@ export class HistoryChecks {
     return Math.max(0, ...restorables.filter((one) => one.epoch === epoch).map(({ to }) => to));
   }
 
+  /** Returns the revisions that only the first location restores, apart from those that the second has pruned. */
+  async findLacking({ storage, copy }: SimArchive): Promise<readonly number[]> {
+    const first = await this.#read(clone(storage), 'the archive');
+    const second = copy === null ? first : await this.#read(clone(copy.storage), 'the copy');
+    const epoch = first.at(-1)?.epoch;
+    const held = second.filter((one) => one.epoch === epoch);
+
+    const revisions = first
+      .filter((one) => one.epoch === epoch)
+      .flatMap(({ from, to }) => Array.from({ length: to - from + 1 }, (_, at) => from + at));
+    const isLacking = (revision: number): boolean =>
+      held.some(({ from }) => from < revision) &&
+      !held.some(({ from, to }) => from <= revision && revision <= to);
+    return [...new Set(revisions)].filter(isLacking);
+  }
+
   async hasLogged({ storage }: SimArchive, number: number, revision: number): Promise<boolean> {
     const archive = await open(clone(storage));
     const epoch = (await listEpochs(archive, signal)).find(({ document }) => document.epoch === number);

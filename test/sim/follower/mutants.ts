@@ -103,6 +103,12 @@ const BUGS: readonly Mutant[] = [
     },
   },
   {
+    name: 'copy-keeps-silent-gap',
+    about: 'nobody looks for what a feed has passed over (F12)',
+    fault: 'both locations away in turn',
+    replace: { 'src/backup/copy/backfill.ts': { backfill: () => () => Promise.resolve([]) } },
+  },
+  {
     name: 'follower-fences-once',
     about: 'what a frozen writer appends after its successor has checked the history still counts (F4)',
     fault: 'late append',

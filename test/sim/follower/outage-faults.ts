@@ -161,8 +161,27 @@ const replaceInOutage: Fault = async (world, writer) => {
   }
 };
 
+/** The second location misses writes that etcd compacts, and comes back while the first is away. */
+export async function feedPastCompaction(world: FollowerWorld, outage: keyof typeof OUTAGES): Promise<void> {
+  const { etcd, network, archive } = world;
+  if (archive.copy === null) return;
+
+  network.isolate(archive.copy.host);
+  await world.run(SPOOL_MS, 8);
+  await world.awaitWriter();
+  compact(world, etcd.revision);
+
+  network.healAll();
+  world.say(`the archive is ${outage}`);
+  OUTAGES[outage](world, archive);
+  await world.run(FEED_MS, 6);
+  endOutages(world);
+}
+
 export const OUTAGE_FAULTS: Readonly<Record<string, Fault>> = {
   'restart in an outage': restartInOutage,
   'restore in an outage': restoreInOutage,
   'replaced in an outage': replaceInOutage,
+  'both locations away in turn': (world) =>
+    feedPastCompaction(world, world.random.pick(['unreachable', 'hanging', 'full', 'unmounted'] as const)),
 };
