@@ -15,6 +15,16 @@ import type { Schedule } from '../protocol/options/schedule.ts';
 export interface PlaceAccess {
   /** The path or URL, without credentials. The record and the API call it `place`. */
   readonly location: string;
+  /** Equal URLs on different servers are different locations. Absent for a directory, and for the default server. */
+  readonly server?: string | undefined;
+  /** Set if the other location has the same URL. */
+  readonly sharesUrl?: boolean;
+  /** Set for a second location that would be plain, although nobody has chosen that (rule D1). */
+  readonly isKeyUnchosen?: boolean;
+  /** Given for a second location that is a directory. Hangs while its mount does. */
+  readonly isOnOwnDisk?: (() => Promise<boolean>) | undefined;
+  /** `--archive-given-up` */
+  readonly givenUp?: string | null;
   /** Name the options and files that give this place's key, and the access to its storage. */
   readonly settings?: { readonly key: string; readonly storage: string };
   /**

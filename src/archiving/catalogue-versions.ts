@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { createWorkQueue } from '../base/work-queue.ts';
+import type { PlaceAccess } from './archive-access.ts';
 
 /** A location that is dropped and comes back is still known. */
 const LOCATIONS_MAX = 4;
@@ -12,11 +13,17 @@ const versionsSchema = z.object({
 export type Versions = z.infer<typeof versionsSchema>;
 
 export const knownVersionsSchema = z
-  .array(versionsSchema.extend({ archiveId: z.string(), location: z.string() }))
+  // Release 0.10 remembers no server.
+  .array(
+    versionsSchema.extend({ archiveId: z.string(), location: z.string(), server: z.string().optional() }),
+  )
   .readonly();
 export type KnownVersions = z.infer<typeof knownVersionsSchema>;
 type Known = KnownVersions[number];
-type Place = Omit<Known, keyof Versions>;
+
+export interface Place extends Pick<PlaceAccess, 'location' | 'server' | 'sharesUrl'> {
+  readonly archiveId: string;
+}
 
 /** A part of the service's own state. An empty or older location has lost its catalogue too, so it cannot tell. */
 export interface VersionStore {
@@ -42,8 +49,10 @@ export class CatalogueVersions {
   }
 
   /** Call {@link of} first. If this rejects, the version is known until the service stops. */
-  async note(next: Known): Promise<void> {
-    const others = (this.#known ?? []).filter((one) => !isSame(one, next));
+  async note(place: Place, versions: Versions): Promise<void> {
+    const { archiveId, location, server = '' } = place;
+    const next: Known = { archiveId, location, server, ...versions };
+    const others = (this.#known ?? []).filter((one) => !isSame(one, place));
     const known = [...others, next].slice(-LOCATIONS_MAX);
     this.#known = known;
 
@@ -52,5 +61,8 @@ export class CatalogueVersions {
 }
 
 function isSame(one: Known, other: Place): boolean {
-  return one.archiveId === other.archiveId && one.location === other.location;
+  const isSameServer =
+    one.server === undefined ? other.sharesUrl !== true : one.server === (other.server ?? '');
+
+  return one.archiveId === other.archiveId && one.location === other.location && isSameServer;
 }

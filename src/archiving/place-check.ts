@@ -26,7 +26,9 @@ import { paced } from '../backup/upkeep/pace.ts';
 import { type ArchiveSurvey, type EpochSurvey, surveyObjects } from '../backup/upkeep/survey.ts';
 import { describeError } from '../base/errors.ts';
 import { isThinning } from '../protocol/options/thinning.ts';
-import type { Versions } from './catalogue-versions.ts';
+import type { PlaceAccess } from './archive-access.ts';
+import type { Place, Versions } from './catalogue-versions.ts';
+import { describeSetback, findDoubt, idOfDisplaced, wasDisplaced } from './setbacks.ts';
 import type { Shared } from './shared.ts';
 
 /** What the place's writer had reported as stored when a check began. */
@@ -43,6 +45,11 @@ export interface WholeCheck {
   readonly reachesPresent: boolean | null;
 }
 
+export type CheckedAccess = Pick<
+  PlaceAccess,
+  'location' | 'server' | 'sharesUrl' | 'isOnOwnDisk' | 'givenUp'
+>;
+
 /** A catalogue as a check has found it. */
 interface Opened {
   readonly stored: StoredCatalogue;
@@ -56,12 +63,11 @@ interface Opened {
 
 const TRIES_MAX = 5;
 const HOLES_LISTED_MAX = 20;
-const CHECK_MOUNT = 'If it is a mount point, check that it is mounted';
 
 /** Holds one place against its catalogue, and keeps the catalogue up to date (rule F9). */
 export class PlaceCheck {
   readonly #shared: Pick<Shared, 'versions' | 'pace' | 'clock' | 'log'>;
-  readonly #location: string;
+  readonly #access: CheckedAccess;
   readonly #isCopy: boolean;
   /** As the last check has left it, even if the place has not taken it. */
   #catalogue = EMPTY_CATALOGUE;
@@ -74,14 +80,16 @@ export class PlaceCheck {
   #suspected: readonly string[] = [];
   /** What only the first location has, or `null` until the two have been compared. */
   lacks: readonly FoundLoss[] | null = null;
+  /** Why the location may be a bare mount point, however long ago it was found empty or older (rule F12). */
+  doubt: string | null = null;
 
   constructor(
     shared: Pick<Shared, 'versions' | 'pace' | 'clock' | 'log'>,
-    location: string,
+    access: CheckedAccess,
     isCopy: boolean,
   ) {
     this.#shared = shared;
-    this.#location = location;
+    this.#access = access;
     this.#isCopy = isCopy;
   }
 
@@ -150,15 +158,13 @@ export class PlaceCheck {
   }
 
   async #open(archive: Archive, { epoch, revision }: Reported, signal: AbortSignal): Promise<Opened> {
-    const { versions, clock, log } = this.#shared;
+    const { clock, log } = this.#shared;
 
     // First, because another check may raise both meanwhile.
-    const known = await versions
-      .of({ archiveId: archive.id, location: this.#location })
-      .catch((error: unknown) => {
-        log.warn('cannot read the version of a catalogue from the state', { problem: describeError(error) });
-        return null;
-      });
+    const known = await this.#recall(archive).catch((error: unknown) => {
+      log.warn('cannot read the version of a catalogue from the state', { problem: describeError(error) });
+      return null;
+    });
     const stored = await readCatalogue(archive, signal);
 
     const isHidden = stored.damage !== null && isUnread(stored.damage);
@@ -169,6 +175,7 @@ export class PlaceCheck {
     const remembered = isOlder
       ? { version: known.version, displaced: isBack ? undefined : known.version }
       : known;
+    if (remembered !== null) this.doubt = await findDoubt(this.#access, archive, remembered);
 
     const problem = `at ${new Date(clock.wallMs()).toISOString()}, ${describeSetback(stored)}`;
     const setback = { object: CATALOGUE_PREFIX, problem, epoch, revision: String(revision), lasts: true };
@@ -182,6 +189,21 @@ export class PlaceCheck {
     ];
 
     return { stored, remembered, catalogue: { ...own, losses }, setback: hasGoneBack ? [setback] : [] };
+  }
+
+  #placeOf({ id }: Archive): Place {
+    return { ...this.#access, archiveId: id };
+  }
+
+  /** Forgets the catalogue of a lost mount once an operator has given that up. */
+  async #recall(archive: Archive): Promise<Versions> {
+    const { versions } = this.#shared;
+    const known = await versions.of(this.#placeOf(archive));
+    if (known.displaced === undefined || this.#access.givenUp !== idOfDisplaced(archive, known)) return known;
+
+    const left = { version: known.version };
+    await versions.note(this.#placeOf(archive), left);
+    return left;
   }
 
   async #survey(
@@ -271,16 +293,14 @@ export class PlaceCheck {
 
         // Without conditional writes, another writer's file may still replace this one.
         const certain = archive.store.capabilities.isConditional ? version : version - 1;
-        await versions.note({
-          archiveId: archive.id,
-          location: this.#location,
-          version: certain,
-          displaced: remembered.displaced,
-        });
+        await versions.note(this.#placeOf(archive), { version: certain, displaced: remembered.displaced });
       }
     } catch (error) {
       signal.throwIfAborted();
-      log.warn('failed to update a catalogue', { place: this.#location, problem: describeError(error) });
+      log.warn('failed to update a catalogue', {
+        place: this.#access.location,
+        problem: describeError(error),
+      });
     }
 
     [this.#catalogue, this.#isSaved] = [next, isSaved];
@@ -292,17 +312,6 @@ export class PlaceCheck {
     const due = fulls.length === 0 ? [] : fulls.slice(-1 - (this.#turn % fulls.length)).slice(0, 1);
     return [...losses.slice(-HOLES_LISTED_MAX), ...due].map(({ revision }) => BigInt(revision));
   }
-}
-
-/** Without conditional writes, the service has remembered the version before the one that it wrote. */
-function wasDisplaced({ number, catalogue }: StoredCatalogue, { displaced }: Versions): boolean {
-  return number > 0 && displaced !== undefined && [displaced, displaced + 1].includes(catalogue.version);
-}
-
-function describeSetback({ number, damage }: StoredCatalogue): string {
-  if (damage !== null) return `its catalogue was made anew, because ${damage.message}`;
-  if (number === 0) return `it was empty, or had lost its catalogue. ${CHECK_MOUNT}`;
-  return `it had gone back to an older state. ${CHECK_MOUNT}`;
 }
 
 const fullsOf = ({ fulls }: Catalogue, { epoch }: Reported): readonly FullEntry[] =>

@@ -1,11 +1,12 @@
 import { lossOfLack, warns } from '../backup/catalogue/losses.ts';
 import type { LackingRevisions } from '../backup/copy/shortfall.ts';
+import { CATALOGUE_PREFIX } from '../backup/format/object-keys.ts';
 import type { Archive } from '../backup/log/archive.ts';
 import type { ArchiveSurvey } from '../backup/upkeep/survey.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
 import { isInUse, type PublishedArchive } from '../protocol/api/archive-view.ts';
-import { PlaceCheck, type Reported, type WholeCheck } from './place-check.ts';
+import { type CheckedAccess, PlaceCheck, type Reported, type WholeCheck } from './place-check.ts';
 import type { KeptPlace, Progress, Shared } from './shared.ts';
 
 /** What `etcd-mesos backup list` would have shown at `atMs`, or why the archive could not be read. */
@@ -20,7 +21,7 @@ export type ArchiveWindow = { readonly atMs: number } & (
 
 export interface WatchedPlace extends Pick<KeptPlace, 'progress'> {
   readonly place: Pick<KeptPlace['place'], 'name' | 'open'> & {
-    readonly access: { readonly location: string };
+    readonly access: CheckedAccess;
   };
   readonly shared: Pick<Shared, 'passes' | 'versions' | 'pace' | 'clock' | 'log' | 'ended'>;
 }
@@ -83,7 +84,7 @@ export class PlaceWatch {
 
   constructor(kept: WatchedPlace) {
     this.#kept = kept;
-    this.#check = new PlaceCheck(kept.shared, kept.place.access.location, kept.place.name === 'copy');
+    this.#check = new PlaceCheck(kept.shared, kept.place.access, kept.place.name === 'copy');
     this.#bornAtMs = kept.shared.clock.monotonicMs();
   }
 
@@ -143,7 +144,10 @@ export class PlaceWatch {
   published(): Exclude<PublishedArchive['lastSurvey'], undefined> {
     const known = this.#known;
     const lost = this.#warningLosses.toReversed().map(({ problem }) => problem);
-    const damage = [...new Set([...this.#found.damage, ...lost])].slice(0, DAMAGE_SHOWN_MAX);
+    // In its first day, the loss itself says as much.
+    const isRecent = this.#warningLosses.some(({ object }) => object === CATALOGUE_PREFIX);
+    const doubts = this.#check.doubt === null || isRecent ? [] : [this.#check.doubt];
+    const damage = [...new Set([...doubts, ...this.#found.damage, ...lost])].slice(0, DAMAGE_SHOWN_MAX);
     if (known === null && damage.length === 0) return null;
 
     const atMs = known?.atMs ?? this.#checkedAt.wallMs;

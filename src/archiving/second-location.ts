@@ -1,9 +1,11 @@
 import type { Archiver } from '../backup/archiver/archiver.ts';
 import { ArchiveError } from '../backup/errors.ts';
+import { ARCHIVE_KEY } from '../backup/format/object-keys.ts';
 import type { Full } from '../backup/log/full.ts';
 import { hasCode, hintOf } from '../base/errors.ts';
 import { option, sentences } from '../base/message.ts';
 import { isInUse } from '../protocol/api/archive-view.ts';
+import { UNCHOSEN_COPY_KEY } from '../protocol/options/unchosen.ts';
 import type { FirstLocation } from './first-location.ts';
 import type { ClusterFacts } from './host.ts';
 import type { Assignment, Job } from './jobs/job.ts';
@@ -68,6 +70,21 @@ export class SecondLocation extends Location {
 
     this.lag.note(this.first.numbers()?.archivedRevision ?? 0n, this.#known.revision);
     this.lag.note(revision, this.#known.revision);
+  }
+
+  /** Rejects if the location is new, and would be plain without anybody's choice (rule D1). */
+  async assertKeyIsChosen(signal: AbortSignal): Promise<void> {
+    const { access } = this.place;
+    const { passes, versions } = this.shared;
+    if (access.isKeyUnchosen !== true) return;
+
+    const store = await access.open(signal);
+    if ((await store.head(ARCHIVE_KEY, signal)) !== null) return;
+
+    // One that was emptied is filled again.
+    const { version } = await versions.of({ ...access, archiveId: passes.newest?.archiveId ?? '' });
+    if (version === 0)
+      throw new ArchiveError('unchosen', UNCHOSEN_COPY_KEY.message, { hint: UNCHOSEN_COPY_KEY.hint });
   }
 
   noteFailure(error: unknown): void {

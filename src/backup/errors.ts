@@ -8,6 +8,8 @@ export class ArchiveError extends CodedError<
   | 'unsupported'
   /** The options no longer name the location, and do not decline it either. */
   | 'forgotten'
+  /** A new location would not be encrypted, and nobody has chosen that. */
+  | 'unchosen'
   /** A required object does not exist. */
   | 'missing'
   /** The store contains an archive with a different ID than expected. */

@@ -24,7 +24,7 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'archive-copy-damaged': row('warning', 'data', 'CopyStalled', {
     meaning:
-      'A test restore of the second backup location has failed, parts of it are missing, or it was found empty or older than before. A new full backup starts by itself if it is needed. The warning lasts until that test passes, and after a loss until the present has been restorable for a day.',
+      'A test restore of the second backup location has failed, parts of it are missing, it lacks revisions that the first has, or it was found empty or older than before. A new full backup starts by itself if it is needed. The warning lasts until that test passes, and after a loss until the present has been restorable for a day. For an emptied directory on the host’s own disk, it lasts until you do as it says.',
     remedy: sentences`Locate the damage with ${commandName('backup verify')} on the second backup location.`,
     next: TEST_NOW,
   }),

@@ -164,7 +164,8 @@ export class ClosingWork {
     const epoch = record.epoch.number;
     const end = seen.kind === 'holds' && seen.end.newestEpoch === epoch ? seen.end.restorable : null;
     try {
-      const damage = archive && end && (await this.#findDamage(archive, epoch, lastFull?.name, signal));
+      const damage =
+        archive && end && (await this.#findDamage(archive, epoch, `${place.name} ${lastFull?.name}`, signal));
       const revision = damage === null && end !== null ? end.revision : '0';
       if (BigInt(revision) < BigInt(archivedRevision) && lastFull !== null) this.#mend(location);
 
@@ -174,13 +175,14 @@ export class ClosingWork {
     }
   }
 
+  /** @param newestFull names the location too */
   async #findDamage(
     archive: Archive,
     epoch: number,
-    newestFull: string | undefined,
+    newestFull: string,
     signal: AbortSignal,
   ): Promise<string | null> {
-    const key = `${archive.store.place} ${epoch} ${newestFull}`;
+    const key = `${epoch} ${newestFull}`;
 
     if (!this.#damage.has(key)) {
       const options = {

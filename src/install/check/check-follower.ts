@@ -6,6 +6,7 @@ import { knownArchiveOf, openFollowedArchive } from '../../follower/followed-arc
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
 import type { ResolvedFollowOptions } from '../../protocol/options/follower-rules.ts';
 import { findForgotten } from '../../protocol/options/forgotten-locations.ts';
+import { isCopyKeyUnchosen, UNCHOSEN_COPY_KEY } from '../../protocol/options/unchosen.ts';
 import type { PlacePrefix } from '../../protocol/stores/place-options.ts';
 import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
 import { assertMayCreateKeyFiles } from '../../runtime/archive/new-archive-key.ts';
@@ -113,6 +114,8 @@ async function checkCopy(
   const first = await readLocation('archive', ofFirst, options, clock, signal).catch(() => copy);
 
   const holds = describeContent(location, copy);
+  if (copy === null && isCopyKeyUnchosen(options))
+    return [judged('warning', `${holds}, and ${UNCHOSEN_COPY_KEY.message}`, UNCHOSEN_COPY_KEY.hint)];
   if (copy === null || copy.id === first?.id) return [await judgeWritable(location, holds, signal)];
 
   const advice =

@@ -18,7 +18,12 @@ import {
   NO_LOCATIONS,
 } from '../../protocol/options/forgotten-locations.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
-import { isKeyUnchosen, newArchiveRefusal } from '../../protocol/options/unchosen.ts';
+import {
+  isCopyKeyUnchosen,
+  isKeyUnchosen,
+  newArchiveRefusal,
+  UNCHOSEN_COPY_KEY,
+} from '../../protocol/options/unchosen.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { PlaceName } from '../../protocol/record/recovery.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
@@ -118,6 +123,8 @@ export async function checkPlace(
   const isFirst =
     name === 'archive' && !archive && record !== null && lacksFirstArchive(record, options.archiveGivenUp);
   if (isFirst && isKeyUnchosen(options)) throw newArchiveRefusal(given);
+  if (name === 'copy' && !archive && record !== null && isCopyKeyUnchosen(options))
+    return [judged('warning', `${holds}, and ${UNCHOSEN_COPY_KEY.message}`, UNCHOSEN_COPY_KEY.hint)];
   const own = name === 'archive' && record?.archive?.made === true ? record.archive : null;
   if (!archive && own !== null && own.id !== options.archiveGivenUp)
     return [judged('failed', `${given} lacks this cluster’s archive`, `Mount or name ${own.place}.`)];

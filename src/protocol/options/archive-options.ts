@@ -79,7 +79,8 @@ export const ARCHIVE_OPTIONS = {
     whenAbsent: 'the scheduler refuses to replace a lost archive with a new one',
     about:
       'ID of an archive that is lost, or that another cluster has taken over by mistake. ' +
-      'Setting this allows the scheduler to create a new archive.',
+      'Setting this allows the scheduler to create a new archive. ' +
+      'The warning about a second backup location that has lost its mount has an ID too.',
   }),
   rehearseInto: option({
     name: 'rehearse-into',

@@ -31,7 +31,9 @@ export function findForgotten(options: LocationChoices, used: Locations): Locati
   const forgottenAs = (key: PlacePrefix): string | null => {
     const isChosen = options[key] !== null || options.declined.includes(key);
     // The last step of moving an archive makes the second location the first.
-    return isChosen || used[key] === options.archive ? null : used[key];
+    // If both had one URL, on two servers, that URL shows no such move.
+    const isMoved = used[key] === options.archive && used.archive !== used.archiveCopy;
+    return isChosen || isMoved ? null : used[key];
   };
   return { archive: forgottenAs('archive'), archiveCopy: forgottenAs('archiveCopy') };
 }

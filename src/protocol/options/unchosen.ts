@@ -21,6 +21,18 @@ export type KeyChoice = Declined & Pick<SchedulerOptions, 'archiveKeyFile'>;
 export const isKeyUnchosen = ({ archiveKeyFile, declined }: KeyChoice): boolean =>
   archiveKeyFile === null && !declined.includes('archiveKeyFile');
 
+/** An unencrypted archive goes on, but its new second location has no key to inherit. */
+export function isCopyKeyUnchosen(
+  options: KeyChoice & Pick<SchedulerOptions, 'archiveCopyKeyFile'>,
+): boolean {
+  return options.archiveCopyKeyFile === null && isKeyUnchosen(options);
+}
+
+export const UNCHOSEN_COPY_KEY: { readonly message: string; readonly hint: Message } = {
+  message: 'a new second backup location needs a file for its key',
+  hint: sentences`Create one with \`openssl rand -hex 32\`, and set ${option('--archive-copy-key-file')}. For backups that any reader can open, set ${option('--archive-key-file', NONE)}.`,
+};
+
 const UNCHOSEN_KEY = unchosen(
   '--archive-key-file',
   'a file for the key of its backups',

@@ -2,7 +2,7 @@ import type { OptionGroup } from '../options/option-headings.ts';
 import { pathKind, switchKind } from '../options/option-kinds.ts';
 import { type OptionalSpec, option } from '../options/option-spec.ts';
 import type { PlaceOption } from './store-kind.ts';
-import { SCHEMES, type Scheme, STORE_KINDS } from './store-kinds.ts';
+import { SCHEMES, type Scheme, STORE_KINDS, schemeOf } from './store-kinds.ts';
 
 const KEY_FILE: PlaceOption = {
   name: 'key-file',
@@ -20,7 +20,7 @@ const KEY_FILE: PlaceOption = {
   },
   copy: {
     about: 'File with the key that encrypts the second backup location: 32 bytes as 64 hexadecimal digits.',
-    whenAbsent: 'the archive’s key, if there is one',
+    whenAbsent: 'the archive’s key. A new location needs one, or `none` for the archive',
     command: 'File with the key that encrypts the copy; default: --key-file',
     secret:
       'the key that encrypts the second backup location, as 64 hexadecimal digits. Default: the archive’s key',
@@ -83,6 +83,14 @@ export function placeValuesOf(options: object, prefix: string, original: PlaceVa
     return [key, own ?? (isInherited && original[key])];
   });
   return Object.fromEntries(values) as PlaceValues;
+}
+
+/** Returns `undefined` for a directory, and for a store's default server. */
+export function serverOf(place: PlaceValues & { readonly archive: string }): string | undefined {
+  const row = SERVER_OPTIONS.find(({ scheme }) => scheme === schemeOf(place.archive));
+  const server = row && place[row.key];
+
+  return typeof server === 'string' ? server : undefined;
 }
 
 /** Returns the values by the names of the commands' options, to print a command that reaches the same place. */

@@ -53,7 +53,8 @@ export async function observeBackupDisks(options: DiskOptions): Promise<readonly
   return found;
 }
 
-async function observeFolder(location: string, stateDir: string): Promise<BackupDisk> {
+/** Hangs while a mount does. */
+export async function observeFolder(location: string, stateDir: string): Promise<BackupDisk> {
   const real = await followLinks(path.resolve(location));
   // This look sets off an automount, so it comes before the mounts are read.
   const isLocal = !(await isOnNetwork(await nearestExisting(real)));

@@ -5,7 +5,7 @@ import { openCopy } from '../../backup/copy/open-copy.ts';
 import { ArchiveError } from '../../backup/errors.ts';
 import { ARCHIVE_KEY } from '../../backup/format/object-keys.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
-import { PLACE_OPTIONS } from '../../protocol/stores/place-options.ts';
+import { serverOf } from '../../protocol/stores/place-options.ts';
 import { schemeOf } from '../../protocol/stores/store-kinds.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
@@ -31,11 +31,9 @@ export interface CopyControl extends Required<Pick<CopierOptions, 'onProgress'>>
 
 /** Whether two places are the same, or one lies within the other, as far as their names tell. */
 export function overlap(one: ArchiveLocation, other: ArchiveLocation): boolean {
-  const nameOf = ({ archive, ...values }: ArchiveLocation): string => {
-    const scheme = schemeOf(archive);
-    const server = PLACE_OPTIONS.find((row) => row.scheme === scheme && row.namesServer === true);
-    const name =
-      scheme === null ? path.resolve(archive) : `${(server && values[server.key]) ?? ''} ${archive}`;
+  const nameOf = (place: ArchiveLocation): string => {
+    const { archive } = place;
+    const name = schemeOf(archive) === null ? path.resolve(archive) : `${serverOf(place) ?? ''} ${archive}`;
     return name.replace(/\/*$/, '/');
   };
   return nameOf(one).startsWith(nameOf(other)) || nameOf(other).startsWith(nameOf(one));

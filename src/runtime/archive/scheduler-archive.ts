@@ -24,12 +24,16 @@ import type { WrapSocket } from '../../etcd/wrapped-socket.ts';
 import { ARCHIVE_OPTIONS } from '../../protocol/options/archive-options.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { scheduleOf } from '../../protocol/options/schedule.ts';
+import { isCopyKeyUnchosen } from '../../protocol/options/unchosen.ts';
 import type { PlaceName } from '../../protocol/record/recovery.ts';
+import { isPath } from '../../protocol/stores/store-kinds.ts';
 import type { Connector } from '../http/connector.ts';
 import { freeBytesAt, sizeText } from '../machine/free-space.ts';
 import { notWritable, withWorkDirectory } from '../machine/local-work-directory.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
 import { StartError } from '../start-error.ts';
+import type { ArchiveLocation } from './archive-place.ts';
+import { observeFolder } from './backup-disks.ts';
 import { overlap } from './copy-archive.ts';
 import { openDirectoryArchiveStore } from './directory-archive-store.ts';
 import {
@@ -42,7 +46,9 @@ import {
 } from './scheduler-places.ts';
 import { createSnapshotFile } from './snapshot-file.ts';
 
-interface UpkeepOptions extends LocationOptions, Pick<SchedulerOptions, 'stateDir' | 'quotaBytes'> {
+interface UpkeepOptions
+  extends LocationOptions,
+    Pick<SchedulerOptions, 'stateDir' | 'quotaBytes' | 'declined'> {
   readonly archive: string;
   readonly authMs?: number;
   readonly wrapWatchSocket?: WrapSocket | undefined;
@@ -107,17 +113,13 @@ export async function createArchiveAccess(
   assertApart(options);
   const second = options.archiveCopy === null ? null : placeOf(options.archiveCopy, options, 'archiveCopy');
   const { key, ...first } = await openerOf(placeOf(options.archive, options), 'archive', clock);
+  const sharesUrl = second?.archive === first.location;
 
   return {
     ...first,
     ...upkeepOf('archive', options, clock),
-    copy:
-      second === null
-        ? undefined
-        : {
-            ...(await openerOf(second, 'archiveCopy', clock)),
-            ...upkeepOf('copy', options, clock),
-          },
+    sharesUrl,
+    copy: second === null ? undefined : { ...(await createCopyAccess(second, options, clock)), sharesUrl },
     withScratch: async (sizeBytes, use) =>
       await workWithRoom(path.join(options.stateDir, PREVIEW_DIRECTORY), 'reading a backup', sizeBytes, use),
     givenUp: options.archiveGivenUp,
@@ -137,6 +139,23 @@ export async function createArchiveAccess(
     },
     isSpoolInSandbox: sandboxKey !== null,
     fullSchedule: scheduleOf(options.archiveFullSchedule),
+  };
+}
+
+async function createCopyAccess(
+  place: ArchiveLocation,
+  options: UpkeepOptions,
+  clock: Clock,
+): Promise<PlaceAccess> {
+  const isOnOwnDisk = async (): Promise<boolean> =>
+    (await observeFolder(place.archive, options.stateDir)).isOwn;
+
+  return {
+    ...(await openerOf(place, 'archiveCopy', clock)),
+    ...upkeepOf('copy', options, clock),
+    isKeyUnchosen: isCopyKeyUnchosen(options),
+    isOnOwnDisk: isPath(place.archive) ? isOnOwnDisk : undefined,
+    givenUp: options.archiveGivenUp,
   };
 }
 

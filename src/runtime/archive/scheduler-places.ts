@@ -16,6 +16,7 @@ import {
   PLACE_PREFIXES,
   type PlacePrefix,
   placeValuesOf,
+  serverOf,
 } from '../../protocol/stores/place-options.ts';
 import { capabilitiesAt, isPath, schemeOf } from '../../protocol/stores/store-kinds.ts';
 import { StartError } from '../start-error.ts';
@@ -65,7 +66,7 @@ export function policyOf(
   };
 }
 
-export interface Opener extends Pick<PlaceAccess, 'location' | 'settings'> {
+export interface Opener extends Pick<PlaceAccess, 'location' | 'server' | 'settings'> {
   readonly key: ArchiveKey | null;
   readonly open: PlaceAccess['open'];
   /** Has connections of its own. */
@@ -112,6 +113,7 @@ export async function openerOf(location: ArchiveLocation, of: PlacePrefix, clock
   ).flatMap((row) => location[row.key] ?? []);
   return {
     location: place,
+    server: serverOf(location),
     key,
     settings: {
       key: `${prefix}key-file: ${keyFile ?? 'it is not set'}`,

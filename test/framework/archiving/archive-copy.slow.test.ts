@@ -248,6 +248,58 @@ test.for(['while it runs', 'at a restart'])(
   },
 );
 
+test('two locations with one URL on two servers are not taken for each other', async () => {
+  const { clock, member, kept, access, begin, until } = setUp();
+  kept.stop.abort();
+  const named = { location: 's3://bucket/etcd', sharesUrl: true };
+  const both = { ...access, ...named, server: 'one', copy: { ...access.copy, ...named, server: 'other' } };
+
+  let record = kept.record;
+  for (let starts = 0; starts < 2; starts += 1) {
+    const last = begin({ ...record, generation: record.generation + 1 }, both);
+    member.write(3);
+    const dueMs = clock.monotonicMs() + 3 * MINUTE_MS;
+    await until(() => clock.monotonicMs() > dueMs);
+
+    const view = last.archiving.view();
+    expect([view.lastSurvey, view.copy?.lastSurvey]).toMatchObject([{ damage: [] }, { damage: [] }]);
+    last.stop.abort();
+    await clock.during(last.done);
+    ({ record } = last);
+  }
+});
+
+test('without a choice about its key, a new second location stays empty, and one that is in use goes on', async () => {
+  const { clock, member, second, faults, kept, access, begin, until } = setUp();
+  kept.stop.abort();
+  let last = kept;
+  const copy = () => last.archiving.view().copy;
+  const restart = async (isKeyUnchosen: boolean): Promise<void> => {
+    last.stop.abort();
+    await clock.during(last.done);
+    const record = { ...last.record, generation: last.record.generation + 1 };
+    last = begin(record, { ...access, copy: { ...access.copy, isKeyUnchosen } });
+  };
+
+  await restart(true);
+  await until(() => copy()?.state === 'refused');
+  expect(copy()?.problem).toMatch(/--archive-copy-key-file.*--archive-key-file.none/);
+  faults.isArchiveAway = true;
+  member.write(1);
+  await clock.advance(MINUTE_MS);
+  expect([copy()?.state, second.objects.size]).toEqual(['refused', 0]);
+
+  faults.isArchiveAway = false;
+  await restart(false);
+  await until(() => copy()?.lastSurvey?.reachesPresent === true);
+  for (const meanwhile of [() => undefined, () => second.objects.clear()]) {
+    await restart(true);
+    meanwhile();
+    member.write(1);
+    await until(() => copy()?.copiedRevision === String(member.revision));
+  }
+});
+
 test('a place that holds another archive is refused, and an emptied one is filled again', async () => {
   const { second, view, until, copied, codes } = setUp();
   await sampleArchive(second, 'another');

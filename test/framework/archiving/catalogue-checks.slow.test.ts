@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { CatalogueVersions, type KnownVersions } from '../../../src/archiving/catalogue-versions.ts';
 import { HostPasses } from '../../../src/archiving/host.ts';
+import type { CheckedAccess } from '../../../src/archiving/place-check.ts';
 import { PlaceWatch } from '../../../src/archiving/place-watch.ts';
 import { ownEpochsOf } from '../../../src/archiving/takeover.ts';
 import { readCatalogue } from '../../../src/backup/catalogue/stored-catalogue.ts';
@@ -29,7 +30,11 @@ import { sampleArchive as sampleView } from '../sample-view.ts';
 
 const MINUTE_MS = 60_000;
 
-function startService(place: Place & { readonly head: number; readonly fulls: readonly string[] }) {
+/** @param second what makes it a second location */
+function startService(
+  place: Place & { readonly head: number; readonly fulls: readonly string[] },
+  second?: Partial<CheckedAccess>,
+) {
   const clock = createVirtualClock();
   const passes = new HostPasses();
   passes.add({ archiveId: 'a1', epoch: 1, hasData: true, members: [], revision: 0n, sign: null });
@@ -46,7 +51,7 @@ function startService(place: Place & { readonly head: number; readonly fulls: re
     };
     const versions = new CatalogueVersions(state);
     return new PlaceWatch({
-      place: { name: 'archive', open, access: { location: 'there' } },
+      place: { name: second ? 'copy' : 'archive', open, access: { location: 'there', ...second } },
       progress: () => ({
         ...sampleView({ archivedRevision: String(service.head) }),
         lastFull: { name: service.full },
@@ -82,14 +87,14 @@ function startService(place: Place & { readonly head: number; readonly fulls: re
 }
 
 /** Has a segment for each revision, and full backups at 10, 20 and 30. */
-async function inDirectory() {
+async function inDirectory(second?: Partial<CheckedAccess>) {
   const store = createMemoryArchiveStore();
   const place = await sampleArchive(store);
   const writer = await sampleWriter(place, 1, { segmentBytesMax: 1 });
   for (let revision = 1; revision <= 40; revision += 1) await writer.write(secondOf(revision));
   const fulls = [await fullAt(place, 10), await fullAt(place, 20), await fullAt(place, 30)];
 
-  const service = startService({ ...place, head: 40, fulls });
+  const service = startService({ ...place, head: 40, fulls }, second);
   await service.restart();
   await service.run(MINUTE_MS);
   expect(service.found()).toMatchObject({ damage: [], reachesPresent: true });
@@ -253,6 +258,56 @@ describe('the remembered version', () => {
       fulls: fulls.map((name) => ({ name })),
       logs: [{ epoch: 1, firstSegment: 1, lastRevision: '40' }],
     });
+  });
+});
+
+describe('two days after a second location was found empty', () => {
+  async function loseMount(isOwnDisk: boolean) {
+    const access = { isOnOwnDisk: () => Promise.resolve(isOwnDisk), givenUp: null as string | null };
+    const { service, store, lose } = await inDirectory(access);
+    let mounted = new Map<string, Buffer>();
+    const empty = async (): Promise<void> => {
+      await service.restart(() => lose(CATALOGUE_PREFIX));
+      await service.run(2 * DAY_MS, DAY_MS / 2);
+      await service.restart();
+    };
+
+    await service.restart(() => {
+      mounted = new Map(store.objects);
+      lose(CATALOGUE_PREFIX);
+    });
+    await service.run(2 * DAY_MS, DAY_MS / 2);
+    await service.restart();
+    return { service, store, access, mounted, empty, lose, damage: () => service.found()?.damage ?? [] };
+  }
+
+  test('it has no warning if it is another disk', async () => {
+    expect((await loseMount(false)).damage()).toEqual([]);
+  });
+
+  test('it has one on the host’s own disk, until the mount is back', async () => {
+    const { service, store, mounted, lose, damage } = await loseMount(true);
+    expect(damage()).toEqual([expect.stringContaining('on this host’s own disk')]);
+
+    await service.restart(() => {
+      lose('');
+      for (const [key, bytes] of mounted) store.objects.set(key, bytes);
+    });
+    expect(damage()).toEqual([]);
+  });
+
+  test('an operator’s word ends that warning for good, but not the next', async () => {
+    const { service, access, empty, damage } = await loseMount(true);
+    const word = /--archive-given-up.([\w-]+)/.exec(damage().join())?.[1] ?? expect.unreachable();
+
+    for (const givenUp of [word, null, word]) {
+      access.givenUp = givenUp;
+      await service.restart();
+      expect(damage()).toEqual([]);
+    }
+
+    await empty();
+    expect(damage()).toEqual([expect.stringContaining('on this host’s own disk')]);
   });
 });
 
