@@ -34,6 +34,8 @@ export interface ArchiveHost {
     | null;
   /** Opens the current epoch in the copy, while the archive is away. */
   readonly openCopy: (copy: Place, signal: AbortSignal) => Promise<OpenedArchive>;
+  /** Deletes from the copy what no log may continue. */
+  readonly tidyCopy?: (copy: Place, signal: AbortSignal) => Promise<void>;
   /** Given without the lock. Rejects if the copy shows another writer, and otherwise adds the spool to it. */
   readonly takeOverCopy?: ((signal: AbortSignal) => Promise<void>) | undefined;
   /** Resolves with the earliest time of this host's clock and at least one other (rule H2). */

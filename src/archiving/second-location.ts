@@ -1,7 +1,9 @@
 import type { Archiver } from '../backup/archiver/archiver.ts';
+import { laterOf } from '../backup/backend/revision-key.ts';
 import { ArchiveError } from '../backup/errors.ts';
 import { ARCHIVE_KEY } from '../backup/format/object-keys.ts';
 import type { Full } from '../backup/log/full.ts';
+import { ArchiveStoreError } from '../backup/store/store-port.ts';
 import { hasCode, hintOf } from '../base/errors.ts';
 import { option, sentences } from '../base/message.ts';
 import { isInUse } from '../protocol/api/archive-view.ts';
@@ -35,6 +37,10 @@ export const NOTHING_COPIED: CopyProgress = {
   lastFull: null,
   tests: undefined,
 };
+
+const FLUSH_CHECK_MS = 100;
+/** A feed may have yet to begin. */
+const FLUSH_STALL_MS = 30_000;
 
 /** The next turn mends these by itself. */
 const TRANSIENT: ReadonlySet<ArchiveError['code']> = new Set(['fenced', 'missing']);
@@ -72,19 +78,30 @@ export class SecondLocation extends Location {
     this.lag.note(revision, this.#known.revision);
   }
 
-  /** Rejects if the location is new, and would be plain without anybody's choice (rule D1). */
-  async assertKeyIsChosen(signal: AbortSignal): Promise<void> {
-    const { access } = this.place;
-    const { passes, versions } = this.shared;
-    if (access.isKeyUnchosen !== true) return;
+  /** Comes before the jobs `copy` and `feed` open the location. */
+  async prepare(signal: AbortSignal): Promise<void> {
+    await this.#assertKeyIsChosen(signal);
+    await this.shared.tidyCopy?.(this.place, signal);
+  }
 
-    const store = await access.open(signal);
-    if ((await store.head(ARCHIVE_KEY, signal)) !== null) return;
+  /** Waits until it has the cluster's revision, for a restore without the first location. Rejects if it makes no progress. */
+  async flush(signal: AbortSignal): Promise<void> {
+    const { passes, clock } = this.shared;
+    const served = passes.members.length === 0 ? 0n : (passes.newest?.revision ?? 0n);
+    const wanted = laterOf(served, this.archiver?.flush() ?? 0n);
 
-    // One that was emptied is filled again.
-    const { version } = await versions.of({ ...access, archiveId: passes.newest?.archiveId ?? '' });
-    if (version === 0)
-      throw new ArchiveError('unchosen', UNCHOSEN_COPY_KEY.message, { hint: UNCHOSEN_COPY_KEY.hint });
+    for (let last = { revision: -1n, atMs: 0 }; ; ) {
+      signal.throwIfAborted();
+      const { revision, problem } = this.#shown();
+      if (revision >= wanted) return;
+
+      if (revision !== last.revision) last = { revision, atMs: clock.monotonicMs() };
+      if (clock.monotonicMs() - last.atMs >= FLUSH_STALL_MS) {
+        const message = `${this.place.access.location} does not get revision ${wanted}: ${String(problem ?? 'it is behind')}`;
+        throw new ArchiveStoreError('unavailable', message);
+      }
+      await clock.sleep(FLUSH_CHECK_MS, signal);
+    }
   }
 
   noteFailure(error: unknown): void {
@@ -125,6 +142,21 @@ export class SecondLocation extends Location {
     const id = this.shared.passes.newest?.archiveId ?? null;
 
     return { id, state, archivedRevision: String(revision), lastFull, gaps: [] };
+  }
+
+  /** Rejects if the location is new, and would be plain without anybody's choice (rule D1). */
+  async #assertKeyIsChosen(signal: AbortSignal): Promise<void> {
+    const { access } = this.place;
+    const { passes, versions } = this.shared;
+    if (access.isKeyUnchosen !== true) return;
+
+    const store = await access.open(signal);
+    if ((await store.head(ARCHIVE_KEY, signal)) !== null) return;
+
+    // One that was emptied is filled again.
+    const { version } = await versions.of({ ...access, archiveId: passes.newest?.archiveId ?? '' });
+    if (version === 0)
+      throw new ArchiveError('unchosen', UNCHOSEN_COPY_KEY.message, { hint: UNCHOSEN_COPY_KEY.hint });
   }
 
   #shown(): CopyProgress {

@@ -60,6 +60,23 @@ test('a lagging copy stands in for the archive, which later comes back', async (
   expect(clock.monotonicMs() - startMs).toBeLessThan(8_000);
 });
 
+test('the cluster is taken back in time from the second location alone, and that can be reverted', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  trial.start('--archive', trial.archive, '--archive-copy', join(trial.directory, 'copy'));
+  const clients = await trial.startClients();
+  const target = await clients.awaitWrites(20);
+  await awaitCopied(trial, await clients.awaitWrites(20));
+  renameSync(trial.archive, `${trial.archive}-lost`);
+  const last = await clients.awaitWrites(20);
+
+  const output = await trial.command('restore', '--into-cluster', `--to=${target}`, '--yes');
+  expect(output).toMatch(/second\s+backup\s+location/);
+  expect((await trial.recovered(2)).result?.file.revision).toBe(String(target));
+
+  await trial.command('restore', '--into-cluster', '--epoch=1', '--to=head', '--yes');
+  expect(Number((await trial.recovered(3)).result?.file.revision)).toBeGreaterThanOrEqual(last);
+});
+
 test('a scheduler without state takes the CA from the copy, and can go on archiving there', async (context) => {
   const { args } = await startSecondSite(context);
   const trial = await startRecoveryTrial(context);

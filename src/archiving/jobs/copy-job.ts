@@ -134,7 +134,7 @@ export class CopyJob implements SecondWriter {
   }
 
   async #open(from: Archive, signal: AbortSignal): Promise<Archive> {
-    await this.#second.assertKeyIsChosen(signal);
+    await this.#second.prepare(signal);
     const to = await openCopy(from, await targetIn(this.#second.place, signal), signal);
 
     return await this.#second.admit(to, signal);

@@ -28,7 +28,7 @@ export class FeedJob implements SecondWriter {
     const second = this.#second;
     const { access, passes, openCopy, clock, ids, report } = second.shared;
     const { location } = second.place.access;
-    await orAborted(signal, second.assertKeyIsChosen(signal));
+    await orAborted(signal, second.prepare(signal));
     const opened = await orAborted(signal, openCopy(second.place, signal));
     const cluster = { members: passes.members, connect: access.connect, clock };
     await orAborted(signal, assertFeedContinues({ ...opened, ...cluster }, signal));

@@ -13,7 +13,7 @@ import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { isForeignEpoch } from '../../reconcile/places/best-place.ts';
-import { dropCancelledFulls } from './final-full.ts';
+import { cancelledRestores, dropCancelledFulls } from './final-full.ts';
 import type { Passes } from './passes.ts';
 
 /*
@@ -79,6 +79,19 @@ export async function openCopyToFeed(
   // The writers of a copy count their own generations.
   const generation = (await writtenBy(archive, record.epoch.number, signal)) + 1;
   return { archive, epoch, generation, restoredAt: firstRestoredRevision(record) };
+}
+
+/** The copy gets the final backup of a restore if the archive cannot be opened. */
+export async function dropCancelledIn(
+  copy: Place,
+  record: ClusterRecord,
+  signal: AbortSignal,
+): Promise<void> {
+  if (cancelledRestores(record).length === 0) return;
+
+  const archive = await copy.open(signal);
+  const epoch = archive && (await loadEpoch(archive, record.epoch.number, signal));
+  if (archive !== null && epoch !== null) await dropCancelledFulls(archive, epoch, record, signal);
 }
 
 function firstRestoredRevision({ epoch: { source } }: ClusterRecord): bigint | undefined {

@@ -21,7 +21,7 @@ import { targetOf } from '../../backup/restore/restore-target.ts';
 import { ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
-import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
+import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { ObservedArchive } from '../../reconcile/observation.ts';
 import { bestPlace } from '../../reconcile/places/best-place.ts';
@@ -32,7 +32,7 @@ import type { AfterPass } from '../after-pass.ts';
 import { ClosingWork } from './closing.ts';
 import { cancelledRestores } from './final-full.ts';
 import { type ArchivePass, deriveFacts } from './passes.ts';
-import { openRestoreSource } from './restore-source.ts';
+import { openRestoreSource, type StandIn } from './restore-source.ts';
 import { createSchedulerHost, type SchedulerHost } from './scheduler-host.ts';
 
 /* The scheduler's one door to its backups: their `Upkeep`, and what a recovery reads through `places.ts`. */
@@ -59,6 +59,7 @@ export const NO_ARCHIVING: Archiving = {
   fullNow: notConfigured,
   open: () => Promise.resolve(null),
   places: [],
+  standIn: () => null,
   survey: () => Promise.resolve([]),
   openSource: notConfigured,
   readKey: notConfigured,
@@ -69,6 +70,8 @@ export const NO_ARCHIVING: Archiving = {
 };
 
 const HURRIED_MS = 5_000;
+/** A restore's preview has 25 seconds for both locations. */
+const STAND_IN_AFTER_MS = 15_000;
 const READ_KEY_MS = 3_000;
 
 /** Keeps every place up to date while this scheduler is active. The cluster keeps running even if that fails. */
@@ -102,7 +105,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
 
   afterPass(pass: ArchivePass): void {
     const { record, seen, decision } = pass;
-    const { shared, first } = this.#upkeep;
+    const { shared, locations } = this.#upkeep;
     const { passes } = this.#host;
     const before = this.#record ?? record;
     if (record.outage?.id !== before.outage?.id) this.#looks = [];
@@ -110,7 +113,8 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
     const cluster = deriveFacts(pass, shared.access, passes.newest);
     passes.add({ record, seen, decision, ...cluster });
     // The opening deletes the final backup of a restore that was cancelled.
-    if (cancelledRestores(record).at(-1) !== cancelledRestores(before).at(-1)) first.reopen();
+    if (cancelledRestores(record).at(-1) !== cancelledRestores(before).at(-1))
+      for (const location of locations) location.reopen();
     if (record.epoch.token !== before.epoch.token) this.#host.beginAttempt(record, shared.ended);
     this.#upkeep.afterPass(cluster);
     this.#closing.afterPass(record);
@@ -141,7 +145,17 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
    * created yet.
    */
   async open(signal: AbortSignal): Promise<Archive | null> {
-    return await this.#upkeep.first.place.open(signal);
+    return await this.#upkeep.first.place.open(signal, this.#firstLimitMs);
+  }
+
+  standIn(): StandIn | null {
+    const { second } = this.#upkeep;
+    const pass = this.#host.passes.newest;
+    // One that is refused may have other writes under the same revisions (rule F2).
+    if (second === undefined || pass === null || second.halted?.state === 'refused') return null;
+
+    const revision = laterOf(pass.revision, BigInt(pass.record.outage?.knownRevision ?? 0));
+    return { place: second.place, present: { epoch: pass.epoch, revision } };
   }
 
   /**
@@ -151,9 +165,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
   async survey(signal: AbortSignal, isHurried = false): Promise<readonly SeenPlace[]> {
     const { access, clock, report } = this.#upkeep.shared;
     const record = await this.#host.passes.record(signal);
-    // A restore first stores everything in the archive, so the copy cannot stand in for it.
-    if (record.recovery?.kind === 'restore')
-      return [(await lookAt(this.#upkeep.first.place, { clock, record }, signal)).seen];
+    if (record.recovery?.kind === 'restore') return await this.#surveyForRestore(record, signal);
     // Look in the order in which revisions move, so that none is missed on its way.
     const inMemory = this.#upkeep.locations.flatMap(({ archiver }) => archiver?.inMemory() ?? []);
     const spool = await lookAtSpool(access, clock, signal);
@@ -192,7 +204,11 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
 
   /** Waits until all buffered and spooled revisions are stored. Rejects if the archiver makes no progress. */
   async flush(signal: AbortSignal): Promise<void> {
-    await this.#upkeep.first.flush(signal);
+    const { first, second } = this.#upkeep;
+    const mayStandIn = this.#record?.recovery?.kind === 'restore' && this.standIn() !== null;
+
+    if (mayStandIn && (await this.open(signal).catch(() => null)) === null) await second?.flush(signal);
+    else await first.flush(signal);
   }
 
   /** A linearizable read, from the first member that answers. Rejects if none does. */
@@ -241,6 +257,22 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
     const standsIn = this.#whyCopyIsRead;
     if (view.copy && standsIn) view.copy.standsIn = standsIn;
     return view;
+  }
+
+  /** A restore stores everything in one location, which is the second only if the first cannot be opened. */
+  async #surveyForRestore(record: ClusterRecord, signal: AbortSignal): Promise<readonly SeenPlace[]> {
+    const { first, shared } = this.#upkeep;
+    const options = { clock: shared.clock, record };
+
+    const { seen } = await lookAt(first.place, { ...options, limitMs: this.#firstLimitMs }, signal);
+    const standIn = seen.kind === 'holds' ? null : this.standIn();
+    return standIn === null ? [seen] : [seen, (await lookAt(standIn.place, options, signal)).seen];
+  }
+
+  /** How long the first location may take to answer at all, if the second may stand in. */
+  get #firstLimitMs(): number | undefined {
+    if (this.standIn() === null) return undefined;
+    return isInUse(this.#upkeep.first.progress()) ? STAND_IN_AFTER_MS : HURRIED_MS;
   }
 
   get #record(): ClusterRecord | undefined {

@@ -6,7 +6,7 @@ import { EndCheck } from '../../backup/archiver/end-check.ts';
 import { type HeadStart, startHeadStart } from '../../backup/archiver/head-start.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { timesOf } from '../../reconcile/clocks.ts';
-import { openCopyToFeed, openOwnArchive } from './archive-opening.ts';
+import { dropCancelledIn, openCopyToFeed, openOwnArchive } from './archive-opening.ts';
 import { Passes } from './passes.ts';
 
 export interface SchedulerHost extends ArchiveHost {
@@ -44,6 +44,7 @@ export function createSchedulerHost(options: ArchivingOptions & Pick<ArchiveHost
       return { ...opened, headStart };
     },
     openCopy: async (copy, signal) => await openCopyToFeed(options, copy, await awaitData(signal), signal),
+    tidyCopy: async (copy, signal) => await dropCancelledIn(copy, await passes.record(signal), signal),
     confirmTime: (signal) => passes.first(({ seen }) => timesOf(seen).confirmedMs, signal),
     beginAttempt: ({ epoch: { source, clusterId } }, ended) => {
       headStart?.take();

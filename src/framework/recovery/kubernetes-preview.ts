@@ -1,4 +1,3 @@
-import { requireArchive } from '../../archiving/places.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import { planRestore, type RestorePlan } from '../../backup/restore/restore-plan.ts';
 import { withDeadline } from '../../base/deadline.ts';
@@ -13,7 +12,7 @@ import {
   encryptionKeysAt,
   findRetiredKeys,
 } from '../../undo/kubernetes/encryption-keys.ts';
-import type { RestorePlaces } from '../archiving/restore-source.ts';
+import { openPresent, type RestorePlaces } from '../archiving/restore-source.ts';
 
 /** A larger backup cannot be read twice in the time that a preview has, so trying would only delay the restore. */
 const FULL_BYTES_MAX = 2 ** 30;
@@ -48,7 +47,7 @@ export async function previewForKubernetes(
     isKubernetes = pastPrefixes.length > 0;
 
     const notCompared = whyEndIsNotPresent(archiving.view());
-    const archive = await requireArchive(archiving, signal);
+    const archive = await openPresent(archiving, signal);
     const plan = await planRestore(archive, { kind: 'head' }, { nowMs: clock.wallMs(), signal });
     const present = { archive, plan };
     // An old backup may have no log left that would show a control plane at work.

@@ -1,4 +1,4 @@
-import { requireArchive, unreadable } from '../../archiving/places.ts';
+import { unreadable } from '../../archiving/places.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -23,6 +23,7 @@ import type {
 import type { AfterPass } from '../after-pass.ts';
 import type { Archiving } from '../archiving/archiving.ts';
 import { storeFinalFull } from '../archiving/final-full.ts';
+import { openPresent } from '../archiving/restore-source.ts';
 import type { Monitor } from '../view/monitor.ts';
 import { probeAddresses } from './address-probe.ts';
 import { surveyFor } from './archive-queries.ts';
@@ -261,11 +262,7 @@ function archivingFile(
       etcdVersion: seen.members.get(seat.id)?.status?.program ?? 'unknown',
       read: (within: AbortSignal) => downloadDataFile(parts, source, within),
     };
-    await storeFinalFull(
-      { archive: await requireArchive(archiving, signal), record, clock },
-      content,
-      signal,
-    );
+    await storeFinalFull({ archive: await openPresent(archiving, signal), record, clock }, content, signal);
   };
   return async (publish, signal) => {
     for (let tries = 1; !signal.aborted; tries += 1) {

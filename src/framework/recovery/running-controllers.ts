@@ -1,4 +1,3 @@
-import { requireArchive } from '../../archiving/places.ts';
 import { planRestore } from '../../backup/restore/restore-plan.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
@@ -10,7 +9,7 @@ import { HEARTBEATS } from '../../undo/history/selection.ts';
 import { Fields } from '../../undo/kubernetes/fields.ts';
 import { CLAIM_NAME, ETCD_PREFIX_DEFAULT, etcdPrefixIn } from '../../undo/kubernetes/keys.ts';
 import type { Archiving, StoredKey } from '../archiving/archiving.ts';
-import type { RestorePlaces } from '../archiving/restore-source.ts';
+import { openPresent, type RestorePlaces } from '../archiving/restore-source.ts';
 
 /*
  * A kube-controller-manager that leads renews its lease every two seconds, and exits if it cannot. The lease stays behind,
@@ -77,7 +76,7 @@ async function readHeartbeats(
   { archiving, clock }: Parts,
   signal: AbortSignal,
 ): Promise<void> {
-  const archive = await requireArchive(archiving, signal);
+  const archive = await openPresent(archiving, signal);
   const end = await planRestore(archive, { kind: 'head' }, { nowMs: clock.wallMs(), signal });
 
   for await (const item of historyUpTo(end, HEARTBEATS, { archive, signal })) {

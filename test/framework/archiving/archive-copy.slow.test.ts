@@ -3,19 +3,24 @@ import type { PlaceAccess } from '../../../src/archiving/archive-access.ts';
 import { archiveWarningsOf } from '../../../src/archiving/archive-warnings.ts';
 import { testOldBackups } from '../../../src/backup/catalogue/test-results.ts';
 import { REPORTS_PREFIX } from '../../../src/backup/format/object-keys.ts';
-import { openArchive } from '../../../src/backup/log/archive.ts';
+import { loadEpoch, openArchive } from '../../../src/backup/log/archive.ts';
+import { putFull } from '../../../src/backup/log/full.ts';
 import { createTurns, serialStore } from '../../../src/backup/store/serial-store.ts';
 import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
 import { pinBackup } from '../../../src/backup/upkeep/pins.ts';
+import { openPresent } from '../../../src/framework/archiving/restore-source.ts';
+import { resolveRestore } from '../../../src/framework/recovery/archive-queries.ts';
 import { scheduleOf } from '../../../src/protocol/options/schedule.ts';
+import { FINAL_FULL_REASON } from '../../../src/protocol/released-sentences.ts';
 import { bestPlace } from '../../../src/reconcile/places/best-place.ts';
 import { meaningOf } from '../../backup/copy/sample-history.ts';
 import { failingStore } from '../../backup/failing-store.ts';
 import { never, sampleArchive } from '../../backup/sample-log.ts';
 import { readBackOnly } from '../../backup/test-restores.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
-import { status } from '../fake-master.ts';
-import { FORMED, KNOWN, world } from './archiving-world.ts';
+import { probe, status } from '../fake-master.ts';
+import { RECOVERY_REPORT } from '../sample-recovery.ts';
+import { FORMED, KNOWN, memberOn, world } from './archiving-world.ts';
 
 const MINUTE_MS = 60_000;
 const ANY = { archiveId: null, owner: null };
@@ -483,6 +488,70 @@ describe('while the archive is away', () => {
     });
     expect(spool.objects).toEqual(before);
   });
+});
+
+describe('a restore without the first location', () => {
+  async function loseFirst() {
+    const all = setUp();
+    const { clock, member, store, kept, copied } = all;
+    const seen = () => probe({ clusterId: FORMED.epoch.clusterId ?? '', revision: String(member.revision) });
+    kept.members = () => [memberOn('etcd-0-seat', { status: status({ phase: 'running', probe: seen() }) })];
+    await copied();
+    member.write(5);
+    await copied();
+    store.objects.clear();
+
+    const resolve = (to: string) => clock.during(resolveRestore({ ...kept, clock }, { to, epoch: null }));
+    return { ...all, resolve };
+  }
+
+  test('reads the second, but does not take its end for the present once it is behind', async () => {
+    const { clock, member, resolve } = await loseFirst();
+    const source = expect.stringContaining('second backup location');
+    expect(await resolve('head')).toMatchObject({ revision: '6', source });
+
+    member.write(1);
+    await clock.advance(200);
+    await expect(resolve('head')).rejects.toThrow('ends at revision 6');
+    expect(await resolve('4')).toMatchObject({ revision: '4', source });
+  });
+
+  test.for(['stays away', 'is back'])(
+    'leaves no final backup in the second once it is cancelled, if the first %s',
+    async (first) => {
+      const { clock, member, store, second, kept, copied, until } = setUp();
+      await copied();
+      const before = fullsIn(second);
+      const objects = new Map(store.objects);
+      store.objects.clear();
+      member.write(1);
+      await copied();
+
+      const archive = await clock.during(openPresent(kept.archiving, never));
+      const epoch = (await loadEpoch(archive, 1, never)) ?? expect.unreachable();
+      const about = { memberId: 'f', etcdVersion: '3.5.30', revisionAtLeast: '1', madeFrom: null };
+      const content = { data: member.snapshot(), about: { ...about, reason: `${FINAL_FULL_REASON}r1` } };
+      await clock.during(putFull({ archive, epoch, generation: 1, clock }, content, never));
+      expect(fullsIn(second)).toHaveLength(before.length + 1);
+
+      if (first === 'is back') {
+        for (const [key, bytes] of objects) store.objects.set(key, bytes);
+        await until(() => kept.archiving.view().copy?.isFed === undefined);
+      }
+      const oldEpoch = { number: 1, clusterId: FORMED.epoch.clusterId ?? '' };
+      const cancelled = {
+        ...RECOVERY_REPORT,
+        id: 'r1',
+        kind: 'restore',
+        state: 'cancelled',
+        oldEpoch,
+      } as const;
+      kept.record = { ...kept.record, recoveries: [cancelled] };
+      await clock.advance(MINUTE_MS);
+
+      expect(fullsIn(second)).toEqual(before);
+    },
+  );
 });
 
 test('a revision that only the copy holds is observed as such', async () => {
