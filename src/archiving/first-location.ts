@@ -36,6 +36,8 @@ export class FirstLocation extends Location {
   isUnmounted = false;
   readonly #assignment: Assignment<'archive', unknown>;
   #outOfUseSinceMs: number | null = null;
+  /** The cluster's revision when a follower began to write. */
+  #backlogEnd = 0n;
 
   constructor(shared: Shared, place: Place, assignment: Assignment<'archive', unknown>) {
     super(shared, place);
@@ -67,6 +69,8 @@ export class FirstLocation extends Location {
   notePass({ revision, hasData }: ClusterFacts): void {
     const numbers = this.numbers();
     this.lag.note(revision, numbers?.archivedRevision ?? 0n);
+    // A scheduler is replaced within seconds, but a follower may have been away for days.
+    if (this.shared.name === 'follower' && this.#backlogEnd === 0n) this.#backlogEnd = revision;
 
     if (!hasData || isInUse(this.#stateBy(numbers))) this.#outOfUseSinceMs = null;
     else this.#outOfUseSinceMs ??= this.shared.clock.monotonicMs();
@@ -76,6 +80,11 @@ export class FirstLocation extends Location {
     const { access, clock } = this.shared;
     const numbers = this.numbers();
     const nowMs = clock.monotonicMs();
+    const archived = numbers?.archivedRevision ?? 0n;
+    const isCatchingUp = archived < this.#backlogEnd;
+    // Nobody knows when the backlog was written, so it counts from the earliest time possible.
+    const sinceMs = isCatchingUp ? (numbers?.resumedAtMs ?? null) : null;
+    const backlogMs = sinceMs === null ? 0 : clock.wallMs() - sinceMs;
 
     return {
       location: access.location,
@@ -83,7 +92,8 @@ export class FirstLocation extends Location {
       isHalted: this.halted !== null,
       isUnmounted: this.isUnmounted,
       outOfUseMs: nowMs - (this.#outOfUseSinceMs ?? nowMs),
-      lagMs: Math.max(numbers?.lagMs ?? 0, this.lag.behindMs(numbers?.archivedRevision ?? 0n)),
+      lagMs: Math.max(numbers?.lagMs ?? 0, this.lag.behindMs(archived), backlogMs),
+      isCatchingUp,
       segmentMs: access.limits.segmentMs ?? 0,
       opened: this.epoch.opened,
       numbers,

@@ -58,6 +58,8 @@ export interface SeenFirst extends SeenLocation {
   readonly isUnmounted: boolean;
   /** For how long it has taken nothing, although the epoch has data. */
   readonly outOfUseMs: number;
+  /** Whether it lacks writes from before a follower began to write. */
+  readonly isCatchingUp: boolean;
   /** The time for gathering a segment, which is part of any lag. */
   readonly segmentMs: number;
   /** `null` until it has been opened in this epoch. */

@@ -37,6 +37,7 @@ function viewFirst(first: SeenFirst): PublishedArchive {
     testObstacle: numbers.testObstacle ?? null,
     gaps: [...(numbers.gaps ?? [])],
     lagMs: first.lagMs,
+    ...(first.isCatchingUp && { isCatchingUp: true }),
   };
 }
 

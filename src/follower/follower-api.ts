@@ -68,7 +68,9 @@ function healthRoute(view: () => FollowerStatus): ApiRoute {
   return status('/v1/health', 'whether etcd is being backed up, with reasons', (context) => {
     const { healthy, role, warnings, archive } = view();
     const reasons = warnings.map(({ message }) => message);
-    if (!healthy && reasons.length === 0) reasons.push(archive.problem ?? 'the follower is starting');
+    const isCatchingUp = archive.state === 'following' && archive.isCatchingUp === true;
+    const activity = isCatchingUp ? 'the follower is catching up' : 'the follower is starting';
+    if (!healthy && reasons.length === 0) reasons.push(archive.problem ?? activity);
 
     return json(context, { healthy, role, reasons }, healthy ? 200 : 503);
   });

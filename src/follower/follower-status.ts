@@ -50,7 +50,8 @@ export function assessFollower(view: FollowerView, findings: readonly Finding[])
 
   const isGrave = warnings.some(({ code }) => kindOf(code).level === 'grave');
   const lacksFull = archive.lastFull === null || warnings.some(({ code }) => code === 'archive-gap');
-  const doesItsPart = role === 'standby' ? hasMember(view) : isArchiving(view) && !lacksFull;
+  const isCurrent = isArchiving(view) && !lacksFull && archive.isCatchingUp !== true;
+  const doesItsPart = role === 'standby' ? hasMember(view) : isCurrent;
 
   return {
     ...view,

@@ -63,6 +63,7 @@ describe('backup now', () => {
       '',
     ]);
     expect(asked).toEqual([
+      'GET /v1/backup',
       'POST /v1/backup {"reason":"a move"}',
       'GET /v1/backup/requests/7-1',
       'GET /v1/backup/requests/7-1',

@@ -11,6 +11,8 @@ export interface ArchiverStatus extends UpkeepStatus {
   readonly seenRevision: bigint;
   /** How long the oldest pending revision has been waiting to be archived, or 0 if none is pending. */
   readonly lagMs: number;
+  /** Until when the log's end at the start is known to have been the cluster's revision, once that has been read. */
+  readonly resumedAtMs: number | null;
   /** The size of the revisions that are buffered in memory. */
   readonly waitingBytes: number;
   /** The size of the revisions that are buffered in the on-disk spool. */

@@ -194,6 +194,7 @@ class RunningArchiver implements Archiver {
       archivedRevision: this.#log?.position.lastRevision ?? 0n,
       seenRevision: following.seenRevision,
       lagMs: this.#lagOf(this.#queue?.oldestAtMs ?? null),
+      resumedAtMs: this.#times.resumedAtMs,
       ...backlogOf(this.#queue),
       gaps: this.#gaps,
       ...upkeep,

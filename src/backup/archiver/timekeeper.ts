@@ -18,6 +18,8 @@ const LAST_REQUEST_TIMEOUT_MS = 500;
 
 /** While nothing is written, it stores the poller's latest answer for the next archiver. */
 export class Timekeeper extends RevisionPoller {
+  /** The revisions after the log's end at the start were written after this time. */
+  resumedAtMs: number | null = null;
   readonly #options: TimekeeperOptions;
   #storedMs: number | null = null;
 
@@ -28,18 +30,10 @@ export class Timekeeper extends RevisionPoller {
 
   /** Finds out until when the log's end is known to have been the cluster's revision. */
   async resume(end: LogPosition, signal: AbortSignal): Promise<void> {
-    const { archive, epoch } = this.#options;
-    const revision = end.lastRevision;
+    const atMs = await this.#findLastWatched(end, signal);
 
-    const read = (within: AbortSignal) => readWatchMark(archive, epoch, within);
-    const stored = await this.attempt('read the watch mark', REQUEST_TIMEOUT_MS, signal, read);
-    const mark = stored !== null && stored.revision <= revision ? stored : null;
-    if (mark?.revision === revision) return this.periods.note(mark);
-
-    const find = (within: AbortSignal) => timeOf(archive, epoch, { revision, end, signal: within });
-    const logged = await this.attempt('read the time of the log’s end', REQUEST_TIMEOUT_MS, signal, find);
-    const atMs = logged === null ? (mark?.atMs ?? epoch.document.createdAtMs) : earliestOf(logged);
-    this.periods.note({ revision, atMs });
+    this.resumedAtMs = atMs;
+    this.periods.note({ revision: end.lastRevision, atMs });
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -50,6 +44,20 @@ export class Timekeeper extends RevisionPoller {
   async finish(signal: AbortSignal): Promise<void> {
     await this.askOnce(LAST_REQUEST_TIMEOUT_MS, signal);
     await this.#store({ isLast: true }, signal);
+  }
+
+  async #findLastWatched(end: LogPosition, signal: AbortSignal): Promise<number> {
+    const { archive, epoch } = this.#options;
+    const revision = end.lastRevision;
+
+    const read = (within: AbortSignal) => readWatchMark(archive, epoch, within);
+    const stored = await this.attempt('read the watch mark', REQUEST_TIMEOUT_MS, signal, read);
+    const mark = stored !== null && stored.revision <= revision ? stored : null;
+    if (mark?.revision === revision) return mark.atMs;
+
+    const find = (within: AbortSignal) => timeOf(archive, epoch, { revision, end, signal: within });
+    const logged = await this.attempt('read the time of the log’s end', REQUEST_TIMEOUT_MS, signal, find);
+    return logged === null ? (mark?.atMs ?? epoch.document.createdAtMs) : earliestOf(logged);
   }
 
   async #keepStoring(signal: AbortSignal): Promise<void> {

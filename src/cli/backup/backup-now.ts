@@ -8,6 +8,7 @@ import { command, type Message, readMessage, sentences } from '../../base/messag
 import { printable, printableAll } from '../../base/printable-text.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import { type BackupAnswer, backupAnswerSchema } from '../../protocol/api/answers.ts';
+import { archiveViewSchema } from '../../protocol/api/archive-view.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
@@ -18,6 +19,7 @@ import { addOperationOptions, type OperationFlags } from '../operations/operatio
 import { acrossRestart } from '../operations/scheduler-restart.ts';
 import { archiveLines } from '../status/archive-lines.ts';
 import { paintPhrase } from '../status/paint-phrase.ts';
+import { awaitStart } from './await-start.ts';
 import { findArchiver } from './find-archiver.ts';
 import { showFollowerStatus } from './follower-status.ts';
 import { LINE_MS_MIN } from './progress.ts';
@@ -29,7 +31,10 @@ export function registerSchedulerCommands(command: Command): void {
     .description('Take a full backup now, and verify it')
     .option('--reason <text>', 'A comment that is stored with the backup', parseReason);
   mentionFollower(addOperationOptions(now, { waits: true }))
-    .addHelpText('after', '\nExit code: 0 if the backup was taken and verified, 1 if not.')
+    .addHelpText(
+      'after',
+      '\nExit code: 0 if the backup was taken and verified, 1 if not. It waits for a\nservice that has just started.',
+    )
     .action(takeNow);
   mentionFollower(addQueryOptions(command.command('status')))
     .description('Show the archive’s state, lag and warnings')
@@ -46,9 +51,11 @@ async function takeNow(
 ): Promise<void> {
   const { reason } = flags;
   const client = await connect({ ...flags, scheduler: await findArchiver(running) });
+  const clock = createSystemClock();
+  await awaitStart(() => client.read('/v1/backup', archiveViewSchema), clock);
+
   let text = await client.post('/v1/backup', reason === undefined ? {} : { reason });
   let answer = parseAnswer(text);
-  const clock = createSystemClock();
   const startMs = clock.monotonicMs();
   let shownMs = startMs;
   const showsProgress = flags.json !== true && process.stderr.isTTY;

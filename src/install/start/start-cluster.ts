@@ -125,12 +125,14 @@ function printClusterPlan({ seen: { service }, plan, edits, proxyPreview }: Clus
 
 async function applyClusterPlan(context: Context, planned: ClusterPlan): Promise<Answer> {
   const { platform, request, waiter } = context;
-  const { wanted, service } = planned.seen;
+  const { wanted, service, sighting } = planned.seen;
   const started = await startScheduler(platform, planned, request, waiter);
   const answer = await awaitSwitch(platform, started, waiter);
 
   try {
-    await ensureBackup(platform, service.absentLocations.includes(wanted.options.archive ?? ''), waiter);
+    const mayBeAway = service.absentLocations.includes(wanted.options.archive ?? '');
+    const before = sighting.state === 'answers' ? sighting.view : null;
+    await ensureBackup(platform, { mayBeAway, before }, waiter);
   } catch (error) {
     // A failed backup must neither leave an option for one start behind, nor the clients without a proxy (rule H5).
     await finishStart(context, planned, answer).catch(saySecondFailure);

@@ -149,11 +149,17 @@ export async function awaitSwitch(scheduler: Scheduler, first: Answer, waiter: W
 
 /**
  * Takes a backup unless one has been tested. Until the archive is open, that is not known.
- * @param mayBeAway whether the operator has been warned that the archive is out of reach
+ * @param known.mayBeAway whether the operator has been warned that the archive is out of reach
+ * @param known.before what the scheduler showed before this start
  */
-export async function ensureBackup(scheduler: Scheduler, mayBeAway: boolean, waiter: Waiter): Promise<void> {
+export async function ensureBackup(
+  scheduler: Scheduler,
+  { mayBeAway, before }: { readonly mayBeAway: boolean; readonly before: PublishedView | null },
+  waiter: Waiter,
+): Promise<void> {
   const { clock } = waiter;
   const report = waiter.createReport();
+  let view: PublishedView | null = null;
   const awayEndMs = clock.monotonicMs() + AWAY_MS_MAX;
   for (
     const endMs = clock.monotonicMs() + ARCHIVE_MS_MAX;
@@ -165,14 +171,25 @@ export async function ensureBackup(scheduler: Scheduler, mayBeAway: boolean, wai
       report([FOR_ANSWER]);
       continue;
     }
-    const { archive, move } = sighting.view;
+    ({ view } = sighting);
+    const { archive, move } = view;
     if (archive === null || archive.lastVerification !== null || move?.state === 'waiting') return;
     if (mayBeAway && ['away', 'refused'].includes(archive.state)) return;
     const mayReturn = archive.state === 'away' && clock.monotonicMs() < awayEndMs;
     if (archive.state !== 'waiting' && archive.state !== 'starting' && !mayReturn) break;
     report([`for the scheduler to open the backups in ${archive.place}`]);
   }
-  await runCommand(scheduler, 'backup', 'now');
+  if (!keepsTestedBackup(before, view)) await runCommand(scheduler, 'backup', 'now');
+}
+
+/** A scheduler whose archive is slow has not read of the tests yet, which does not mean that there are none. */
+function keepsTestedBackup(before: PublishedView | null, now: PublishedView | null): boolean {
+  if (before?.archive?.lastVerification == null) return false;
+  if (now?.archive == null) return true;
+
+  const { place, id, state } = now.archive;
+  const isSameArchive = place === before.archive.place && (id === null || id === before.archive.id);
+  return isSameArchive && state !== 'refused' && now.epoch?.number === before.epoch?.number;
 }
 
 /** `status` also exits with 1 for a cluster that lacks a member, so only its silence is a failure. */

@@ -113,6 +113,8 @@ export const archiveViewSchema = z.object({
   seenRevision: z.string(),
   /** The age of the oldest revision that has not been archived yet, or 0 if the archive is up to date. */
   lagMs: z.number().min(0),
+  /** Present while a follower has yet to archive writes from before its start. `lagMs` is then an upper bound. */
+  isCatchingUp: z.literal(true).optional(),
   /** The number of bytes buffered in memory (`waitingBytes`) and on local disk (`spooledBytes`). */
   waitingBytes: z.number().min(0),
   spooledBytes: z.number().min(0),

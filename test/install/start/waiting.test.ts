@@ -107,6 +107,31 @@ test.for([
     },
   };
 
-  await expect(clock.during(ensureBackup(scheduler, false, waiter))).rejects.toThrow('no program');
+  await expect(
+    clock.during(ensureBackup(scheduler, { mayBeAway: false, before: null }, waiter)),
+  ).rejects.toThrow('no program');
   expect(askedIn).toEqual([expected]);
+});
+
+test.for([
+  ['is slow to open', { state: 'starting', id: null }, false],
+  ['does not respond', { state: 'away', id: null }, false],
+  ['is refused', { state: 'refused', id: null }, true],
+  ['is a new one', { state: 'following', id: 'another' }, true],
+] as const)('a backup was verified before the start, and the archive %s', async ([, changes, isTaken]) => {
+  const lastVerification = { atMs: 1, revision: '1', proofsCompared: 0, problems: [] };
+  const before = sampleView({ archive: sampleArchive({ lastVerification }) });
+  const view = sampleView({ archive: sampleArchive({ ...changes, lastVerification: null }) });
+  const scheduler = {
+    look: async (): Promise<Answer> => ({ state: 'answers', view, tasks: new Map(), notes: [] }),
+    command: (): never => {
+      throw new Error('no program');
+    },
+  };
+
+  const ensured = ensureBackup(scheduler, { mayBeAway: false, before }, waiter).then(
+    () => false,
+    () => true,
+  );
+  expect(await clock.during(ensured, 5 * MINUTE_MS)).toBe(isTaken);
 });
