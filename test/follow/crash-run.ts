@@ -75,6 +75,18 @@ export class CrashRun {
     this.steps.push(`${failure} ${location}`);
   }
 
+  /** An emptied first location would be refused for good, so an older copy of it comes back. */
+  mend(location: LocationName): void {
+    this.#whileFrozen(() => {
+      if (location === 'first' && this.#failures.get(location) === 'empty') this.harm(location, 'roll back');
+      this.site.mount(location);
+      this.site.makeRoom(location);
+    });
+
+    this.#failures.delete(location);
+    this.steps.push(`mend ${location}`);
+  }
+
   async restartFollower(): Promise<void> {
     const how = this.#random.pick(['stop', 'kill'] as const);
     await this.noteReported();

@@ -7,7 +7,7 @@ import { CrashSite, LOCATIONS, type PlaceName } from './crash-site.ts';
 import { FollowerProcess } from './follower-process.ts';
 import type { Member } from './member.ts';
 import { WAIT_MS_MAX } from './server.ts';
-import { startTrial } from './trial.ts';
+import { startTrial, type Trial } from './trial.ts';
 
 /*
  * Rules F8, F9 and F11: after random failures, with a restart in each, and a crash, a restore has all that was saved, or
@@ -18,7 +18,7 @@ const SEEDS = Array.from({ length: 6 * FUZZ_SCALE }, (_, index) => SEED + index)
 
 test.for(SEEDS)('a restore has the most that was saved, with SEED=%i', async (seed, context) => {
   const random = createChance(seed).stream('crashes');
-  const run = await startRun(context, random);
+  const run = await startRun(context, await startTrial(context), random);
   const { site, member, follower, harmed } = run;
 
   for (let left = random.integer(1, 3); left > 0; left -= 1) {
@@ -68,6 +68,59 @@ test.for(SEEDS)('a restore has the most that was saved, with SEED=%i', async (se
   }
 });
 
+test.for(SEEDS)(
+  'the second location alone restores what the first does, with SEED=%i',
+  async (seed, context) => {
+    const random = createChance(seed).stream('outages');
+    const trial = await startTrial(context);
+    const run = await startRun(context, trial, random);
+
+    // The second location misses writes that etcd compacts, and may be back before the first is.
+    run.harm('second', 'fill');
+    await run.write();
+    await run.follower.awaitArchived(await trial.revision());
+    await trial.compact();
+
+    for (let left = random.integer(1, 3); left > 0; left -= 1) {
+      run.failLocation();
+      if (random.chance(0.7)) run.mend('second');
+      if (random.chance(0.3)) await run.restartFollower();
+      await run.write();
+      await run.awaitSomeProgress();
+    }
+    for (const location of LOCATIONS) run.mend(location);
+    await run.write();
+    await run.follower.awaitArchived(await trial.revision());
+
+    await until(`the locations to agree, after ${run.steps.join(', ')}`, WAIT_MS_MAX, async () => {
+      await expectCopiedOrNamed(run, trial);
+      return true;
+    });
+    console.log(`SEED=${seed}: ${run.steps.join(', ')}`);
+  },
+);
+
+/** Rule F12 */
+async function expectCopiedOrNamed({ site, follower }: CrashRun, trial: Trial): Promise<void> {
+  const restorableIn = async (archive: string): Promise<readonly number[]> =>
+    (await trial.listRanges({ archive })).flatMap(({ from, to }) => revisionsFrom(from, to));
+  const { archive } = await follower.awaitView('the status', () => true);
+  const damage = archive.copy?.lastSurvey?.damage.join('\n') ?? '';
+  const named = [...damage.matchAll(/revisions? (\d+)(?: to (\d+))? of epoch/g)].flatMap(
+    ([, from, to = from]) => revisionsFrom(Number(from), Number(to)),
+  );
+
+  const wanted = (await restorableIn(site.paths.first)).filter((revision) => !named.includes(revision));
+  expect(await restorableIn(site.paths.second)).toEqual(expect.arrayContaining(wanted));
+
+  // A listing reads no data.
+  await trial.run('backup verify', { archive: site.paths.second });
+}
+
+function revisionsFrom(from: number, to: number): readonly number[] {
+  return Array.from({ length: to - from + 1 }, (_, at) => from + at);
+}
+
 /** Starts the restored member, and expects it to have the first writes, without a hole. */
 async function countRestoredWrites(member: Member, written: readonly Buffer[]): Promise<number> {
   await member.start();
@@ -82,8 +135,7 @@ async function countRestoredWrites(member: Member, written: readonly Buffer[]): 
 }
 
 /** Resolves once both locations have a full backup and some writes. */
-async function startRun(context: TestContext, random: RandomStream): Promise<CrashRun> {
-  const trial = await startTrial(context);
+async function startRun(context: TestContext, trial: Trial, random: RandomStream): Promise<CrashRun> {
   const site = await CrashSite.create(context, trial, random.chance(0.5));
   const [port] = await freePorts(1);
   const follower = new FollowerProcess(context, { config: site.config, port: String(port) }, trial.env);

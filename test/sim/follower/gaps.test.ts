@@ -10,6 +10,8 @@ import { endOutages, FEED_MS, feedPastCompaction } from './outage-faults.ts';
 /* Rule F12: the second location has what the first has, or says what it lacks. */
 
 const SETTLE_MS = 120_000;
+/** A seed whose second location is a bucket. */
+const BUCKETS = 1;
 
 async function startSite(seed: number) {
   const world = new FollowerWorld({ seed, members: 1, followers: 1, hasCopy: true });
@@ -118,4 +120,15 @@ test('a gap that cannot be filled is named, also after a restart', async () => {
     writer.kill();
     writer.start();
   }
+});
+
+test('a gap is filled although the log behind it has been packed', async () => {
+  const { world, copy, warnings, missed } = await startSite(BUCKETS);
+  await feedPastCompaction(world, 'unreachable', true);
+  expect([...copy.storage.objects.keys()]).toContainEqual(expect.stringContaining('/packs/'));
+
+  await world.run(2 * SETTLE_MS);
+
+  expect(await world.checks.hasLogged(copy, 1, missed)).toBe(true);
+  expect([await world.checks.findLacking(world.archive), warnings()]).toEqual([[], []]);
 });

@@ -162,7 +162,11 @@ const replaceInOutage: Fault = async (world, writer) => {
 };
 
 /** The second location misses writes that etcd compacts, and comes back while the first is away. */
-export async function feedPastCompaction(world: FollowerWorld, outage: keyof typeof OUTAGES): Promise<void> {
+export async function feedPastCompaction(
+  world: FollowerWorld,
+  outage: keyof typeof OUTAGES,
+  isLong = false,
+): Promise<void> {
   const { etcd, network, archive } = world;
   if (archive.copy === null) return;
 
@@ -175,6 +179,8 @@ export async function feedPastCompaction(world: FollowerWorld, outage: keyof typ
   world.say(`the archive is ${outage}`);
   OUTAGES[outage](world, archive);
   await world.run(FEED_MS, 6);
+  // In a bucket, these segments fill a pack.
+  for (let left = isLong ? 560 : 0; left > 0; left -= 1) await world.run(2_000, 1);
   endOutages(world);
 }
 
@@ -183,5 +189,9 @@ export const OUTAGE_FAULTS: Readonly<Record<string, Fault>> = {
   'restore in an outage': restoreInOutage,
   'replaced in an outage': replaceInOutage,
   'both locations away in turn': (world) =>
-    feedPastCompaction(world, world.random.pick(['unreachable', 'hanging', 'full', 'unmounted'] as const)),
+    feedPastCompaction(
+      world,
+      world.random.pick(['unreachable', 'hanging', 'full', 'unmounted'] as const),
+      world.random.chance(0.1),
+    ),
 };
