@@ -196,7 +196,7 @@ export const draftSchema = z.object({
   epoch: epochNumber,
   attempt: z.number().int().min(1),
   token: z.string().min(1),
-  /** The hash of the data file on this member's disk, computed before the draft was written. */
+  /** The hash of the data file on this member's disk, checked before the draft was written. */
   sha256: sha256Text,
   clusterId: etcdId,
   memberId: etcdId,
