@@ -36,17 +36,19 @@ export function layOut(site: readonly Room[], demand: Demand): Layout {
   const chosen = demand.choosesHosts ? chooseHosts(agents, demand.plane) : [];
   const places = (chosen.length > 0 ? chosen : agents).filter((agent) => fits(agent, demand.plane));
 
-  // Without a second control plane, a dead host costs minutes. Without a successor, no pod runs until the host is back.
-  const nodePlaces = countNodePlaces(agents, places, 1, demand);
-  const crowdsNodeOut = countNodePlaces(agents, places, 2, demand) < nodePlaces;
+  // The second control plane may take the place of the node's successor (rule H16), but not that of the node.
+  const besideOne = countNodePlaces(agents, places, 1, demand);
+  const besideTwo = countNodePlaces(agents, places, 2, demand);
+  const hasTwo = places.length >= 2 && (besideTwo > 0 || besideOne === 0);
+
   const isFree = (prefix: number): boolean =>
     !demand.takenPrefixes.includes(prefix) && places.every(({ hasPort }) => portsOf(prefix).every(hasPort));
 
   return {
     hosts: chosen.map(({ host }) => host),
-    hasTwo: places.length >= 2 && !crowdsNodeOut,
+    hasTwo,
     portPrefix: PORT_PREFIXES.find(isFree) ?? null,
-    unplaced: unplacedOf(places.length, nodePlaces),
+    unplaced: unplacedOf(places.length, hasTwo ? besideTwo : besideOne),
   };
 }
 

@@ -20,7 +20,7 @@ test.for([
   ['has one agent', [16], false, []],
   ['has two large agents', [8, 8], true, []],
   ['has two agents, and the node needs one', [4, 4], false, []],
-  ['has three agents, and the node’s successor needs one', [4, 4, 4], false, ['h1', 'h2']],
+  ['has three agents', [4, 4, 4], true, ['h1', 'h2']],
   ['has three large agents', [8, 8, 8], true, ['h1', 'h2']],
   ['has four agents', [4, 4, 4, 4], true, ['h1', 'h2']],
   ['has five agents', [4, 4, 4, 4, 4], true, ['h1', 'h2', 'h3']],
@@ -34,7 +34,8 @@ test.for([
   [[2, 2, 2], 'plane'],
   [[2, 2, 4], 'node'],
   [[4, 4], 'successor'],
-  [[4, 4, 4], null],
+  [[4, 4, 4], 'successor'],
+  [[4, 4, 4, 4], null],
 ] as const)('agents with %j CPUs lack room for: %s', ([cpus, unplaced]) => {
   expect(layOut(siteOf(cpus), DEMAND).unplaced).toBe(unplaced);
 });
