@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { existsSync, readFileSync, readlinkSync } from 'node:fs';
+import { existsSync, openSync, readFileSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
@@ -13,11 +13,17 @@ import { startRecoveryTrial } from './trial.ts';
 function rememberProcess(pid: number): (signal: AbortSignal) => void {
   const [, ...args] = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0').slice(0, -1);
   const [program, cwd] = [readlinkSync(`/proc/${pid}/exe`), readlinkSync(`/proc/${pid}/cwd`)];
+  // etcd's key is in a file without a name.
+  const keyFile = openSync(`/proc/${pid}/fd/3`, 'r');
+
   return (signal) => {
-    spawn(program, args, { cwd, env: {}, stdio: 'ignore', signal, killSignal: 'SIGKILL' }).on(
-      'error',
-      () => undefined,
-    );
+    spawn(program, args, {
+      cwd,
+      env: {},
+      stdio: ['ignore', 'ignore', 'ignore', keyFile],
+      signal,
+      killSignal: 'SIGKILL',
+    }).on('error', () => undefined);
   };
 }
 
