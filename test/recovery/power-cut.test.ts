@@ -92,7 +92,14 @@ test('the only member is recovered unasked from the archive, if its database and
   trial.start('--archive', trial.archive, '--cluster-size=1', '--auto-reseed-max-loss=45s');
   const [seat] = (await trial.settled('one member')).record.seats as [Seat];
   const key = `${TRIAL_NAME}/archived`;
-  await withClient(seat, (client, signal) => client.put(key, 'kept', signal));
+  // The loss has a bound only once the scheduler has seen several probes.
+  for (const value of ['first', 'second', 'kept']) {
+    const { revision } = await withClient(seat, (client, signal) => client.put(key, value, signal));
+    await until('the scheduler to see the write', PHASE_MS_MAX, async () => {
+      const { members } = await trial.scheduler().view();
+      return members[0]?.revision === String(revision);
+    });
+  }
   await trial.awaitArchived(await trial.heldRevision(seat));
 
   await trial.hosts.powerOff(seat);
