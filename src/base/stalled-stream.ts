@@ -47,7 +47,9 @@ export async function* untilStalled<T>(
     throw error;
   } finally {
     stop.abort();
-    // While `next()` is pending, `return()` would hang too.
-    if (dueAtMs === null) await items.return?.();
+    const closed = items.return?.();
+    // `return()` waits for a pending `next()`, which may hang. If that item still comes, its file must be closed.
+    if (dueAtMs === null) await closed;
+    else closed?.catch(() => undefined);
   }
 }

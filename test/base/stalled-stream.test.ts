@@ -32,6 +32,25 @@ test('an abort ends a stream that ignores its signal', async () => {
   await expect(next).rejects.toThrow('cancelled');
 });
 
+test('a stream is closed if its item comes after an abort', async () => {
+  const stop = new AbortController();
+  const item = Promise.withResolvers<number>();
+  const closed = vi.fn();
+  const next = untilStalled(createVirtualClock(), STALL_MS, stop.signal, async function* () {
+    try {
+      yield await item.promise;
+    } finally {
+      closed();
+    }
+  }).next();
+
+  stop.abort(new Error('cancelled'));
+  await expect(next).rejects.toThrow('cancelled');
+  item.resolve(1);
+
+  await vi.waitFor(() => expect(closed).toHaveBeenCalledOnce());
+});
+
 test('a reader that stops early aborts and closes the stream', async () => {
   const closed = vi.fn();
   const items = untilStalled(createVirtualClock(), STALL_MS, never, async function* (signal) {
