@@ -2,7 +2,7 @@ import { formatDuration } from '../base/duration.ts';
 import { describeError, hasCode } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
 import { countOf } from '../base/quantities.ts';
-import { type DrillReport, NAMED_MAX, NOT_MEASURED } from '../protocol/api/drill-report.ts';
+import { type DrillOrigin, type DrillReport, NAMED_MAX, NOT_MEASURED } from '../protocol/api/drill-report.ts';
 import type { PublishedView } from '../protocol/api/view.ts';
 import { accountForWatcher, accountForWrites, type Evidence } from './accounting.ts';
 import type { Script } from './drill.ts';
@@ -41,6 +41,7 @@ export interface DrillWorld<Offered extends Faults> {
   readonly connect: Connect;
   readonly progress: DrillProgress;
   readonly objectives: Objectives;
+  readonly origin: DrillOrigin;
   /** `null` on the live cluster. */
   readonly copy: CopyChecks | null;
 }
@@ -86,6 +87,7 @@ export async function runDrill<Offered extends Faults>(
     name: drill.name,
     place: copy === null ? 'live' : 'copy',
     startedAtMs: clock.wallMs(),
+    origin: world.origin,
     outcome: 'failed',
     size: 0,
     etcdVersion: null,

@@ -5,7 +5,12 @@ import { renderDrillReport } from '../../src/cli/drill/drill-report.ts';
 import { renderHistory, renderSummary } from '../../src/cli/drill/drill-tables.ts';
 import { DRILLS } from '../../src/drills/catalog.ts';
 import { SAFE_DRILLS } from '../../src/drills/member-drills.ts';
-import { DRILL_PREFIX, type DrillReport, NOT_MEASURED } from '../../src/protocol/api/drill-report.ts';
+import {
+  DRILL_PREFIX,
+  type DrillReport,
+  NOT_MEASURED,
+  withRecoveryFigures,
+} from '../../src/protocol/api/drill-report.ts';
 import { LIVE_DRILLS } from '../../src/protocol/live-drill.ts';
 import { runCli } from './run-cli.ts';
 
@@ -22,6 +27,7 @@ const PASSED: DrillReport = {
   source: 'the archive s3://backups/etcd at revision 3512 (1.0 GiB)',
   fault: 'destroyed 2 hosts with all data: agent-4, agent-2',
   times: { detectMs: 420, actMs: 4_300, firstWriteMs: 114_200, fullStrengthMs: 114_500 },
+  origin: { cluster: 'etcd', release: '0.10.0 (3f2a9c41d7b0)', operator: 'root@ops-1' },
   longestPauseMs: 114_000,
   writes: WRITES,
   watcher: { events: 1200, relists: 1, missed: 0, revisionWentBack: false },
@@ -56,6 +62,16 @@ const ABORTED: DrillReport = {
   outcome: 'aborted',
   problems: ['the command was \u001b[2Jinterrupted'],
 };
+
+it('a drill on no keys says so', () => {
+  const lines = renderDrillReport({ ...PASSED, data: { keys: 0, bytes: 0, intact: true } }, null, plain);
+  expect(lines).toContain('  your data       none: this drill proves nothing about your keys');
+});
+
+it('JSON has the recovery time and the recovery point under those names', () => {
+  expect(withRecoveryFigures(PASSED)).toMatchObject({ recoveryTimeMs: 114_000, recoveryPointMs: 31 });
+  expect(withRecoveryFigures(ABORTED)).toMatchObject({ recoveryTimeMs: null, recoveryPointMs: null });
+});
 
 it('reports, the summary and the history fit 80 columns', async () => {
   const all = [FAILED, PASSED, ABORTED];

@@ -3,6 +3,7 @@ import { formatAge, formatDuration } from '../../base/duration.ts';
 import { printable } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type {
+  DrillOrigin,
   DrillRecovery,
   DrillReport,
   DrillTimeout,
@@ -21,7 +22,7 @@ export const OUTCOMES: Readonly<Record<DrillReport['outcome'], readonly [string,
 const BAR_COLUMNS = 50;
 const EIGHTHS = ' ▏▎▍▌▋▊▉';
 /** The width of the longest label. */
-const LABEL_COLUMNS = 'full strength'.length;
+const LABEL_COLUMNS = 'recovery point'.length;
 
 export const seconds = (durationMs: number): string => `${(durationMs / 1000).toFixed(1)} s`;
 const precisely = (durationMs: number): string =>
@@ -57,12 +58,18 @@ export function renderDrillReport(
     `${paint(name, 'bold')}: ${paint(...OUTCOMES[outcome])} on ${where}`,
     ...[
       `${about}, ${timeOf(startedAtMs)}, ID ${id}`,
+      ...(report.origin === undefined ? [] : [describeOrigin(report.origin)]),
       ...(report.source === null ? [] : [`from ${report.source}`]),
     ]
       .flatMap((text) => paragraph(text, 2))
       .map((line) => `  ${paint(line, 'dim')}`),
     ...sections.flatMap((lines) => (lines.length === 0 ? [] : ['', ...lines])),
   ];
+}
+
+function describeOrigin({ cluster, release, operator }: DrillOrigin): string {
+  const subject = cluster === null ? 'no cluster was named' : `for the cluster ${cluster}`;
+  return `${subject}; run by ${operator} with etcd-mesos ${release}`;
 }
 
 function timeOf(atMs: number): string {
@@ -98,7 +105,11 @@ function findings({
 }: DrillReport): readonly StatusLine[] {
   const lines: readonly (readonly [string, Phrase | null])[] = [
     ['fault', fault === null ? null : [fault]],
-    ['longest pause', longestPauseMs === null ? null : [precisely(longestPauseMs)]],
+    [
+      'recovery time',
+      longestPauseMs === null ? null : [`${precisely(longestPauseMs)}, the longest pause of writes`],
+    ],
+    ['recovery point', writes && [describeRecoveryPoint(writes)]],
     ['writes', writes && describeWrites(writes)],
     ['recovery', recovery && describeRecovery(recovery)],
     ['watcher', watcher && describeWatcher(watcher)],
@@ -106,25 +117,29 @@ function findings({
       'revisions',
       watcher && [watcher.revisionWentBack ? highlight('went BACKWARDS', 'bad') : 'never went backwards'],
     ],
-    [
-      'your data',
-      data === null || (data.intact && data.keys === 0)
-        ? null
-        : [
-            data.intact ? 'unchanged' : highlight('CHANGED', 'bad'),
-            `: ${countOf(data.keys, 'key')}, ${formatBytes(data.bytes)}`,
-          ],
-    ],
+    ['your data', data && describeData(data)],
   ];
   return lines.flatMap(([label, phrase]) => (phrase === null ? [] : [{ label, phrase }]));
 }
 
-function describeWrites({ acknowledged, missing, unaccounted, lossMs }: DrillWrites): Phrase {
+function describeRecoveryPoint({ missing, lossMs }: DrillWrites): string {
+  return missing === 0 ? '0 s' : `${precisely(lossMs)}, the period of the missing writes`;
+}
+
+function describeData({ keys, bytes, intact }: NonNullable<DrillReport['data']>): Phrase {
+  if (intact && keys === 0)
+    return [highlight('none', 'warning'), ': this drill proves nothing about your keys'];
+
+  const amount = `: ${countOf(keys, 'key')}, ${formatBytes(bytes)}`;
+  return [intact ? 'unchanged' : highlight('CHANGED', 'bad'), amount];
+}
+
+function describeWrites({ acknowledged, missing, unaccounted }: DrillWrites): Phrase {
   if (missing === 0) return [`${acknowledged} acknowledged, none missing`];
   const lost = `${missing} of ${acknowledged} missing`;
   return unaccounted > 0
     ? [highlight(lost, 'bad'), `, ${unaccounted} of them unaccounted for`]
-    : [highlight(lost, 'warning'), `, from a period of ${precisely(lossMs)}`];
+    : [highlight(lost, 'warning')];
 }
 
 function describeRecovery({ loss, boundMs, revision, truthful }: DrillRecovery): Phrase {

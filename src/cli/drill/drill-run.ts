@@ -6,7 +6,7 @@ import { DRILLS } from '../../drills/catalog.ts';
 import type { Drill } from '../../drills/drill.ts';
 import type { Faults } from '../../drills/drill-site.ts';
 import { SAFE_DRILLS } from '../../drills/member-drills.ts';
-import type { DrillReport } from '../../protocol/api/drill-report.ts';
+import { type DrillReport, withRecoveryFigures } from '../../protocol/api/drill-report.ts';
 import { TLS_PATHS } from '../../protocol/api/tls.ts';
 import { PLACE_OPTIONS } from '../../protocol/stores/place-options.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
@@ -107,7 +107,7 @@ async function run(names: readonly string[], flags: RunFlags, command: Command):
     process.stderr,
     flags.live === true ? 'live' : 'copy',
     (report, previous) => {
-      reports.push(report);
+      reports.push(withRecoveryFigures(report));
       if (flags.json !== true)
         process.stdout.write(textOf(['', ...renderDrillReport(report, previous, paint)]));
     },

@@ -5,7 +5,7 @@ import { countOf } from '../../base/quantities.ts';
 import { DRILLS } from '../../drills/catalog.ts';
 import { DrillError } from '../../drills/drill-error.ts';
 import { SAFE_DRILLS } from '../../drills/member-drills.ts';
-import { type DrillReport, previousOf } from '../../protocol/api/drill-report.ts';
+import { type DrillReport, previousOf, withRecoveryFigures } from '../../protocol/api/drill-report.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { parseNonEmpty, parsePath } from '../common/option-values.ts';
 import { printLine, printResult } from '../common/output.ts';
@@ -51,7 +51,8 @@ function list(flags: { readonly json?: true }): void {
 
 async function readReports(flags: ConnectionFlags): Promise<readonly DrillReport[]> {
   const { readHistory } = await import('../../runtime/drills/history-client.ts');
-  return await readHistory(await connect(flags));
+  const reports = await readHistory(await connect(flags));
+  return reports.map(withRecoveryFigures);
 }
 
 async function history(name: string | undefined, flags: QueryFlags): Promise<void> {

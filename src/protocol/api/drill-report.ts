@@ -69,12 +69,25 @@ export type DrillWatcher = z.infer<typeof drillWatcherSchema>;
 const drillTimeoutSchema = z.object({ option: text, drillMs: duration, productionMs: duration });
 export type DrillTimeout = z.infer<typeof drillTimeoutSchema>;
 
+/** What an auditor asks first. The command vouches for it, and the scheduler does not check it. */
+const drillOriginSchema = z.object({
+  /** The real cluster's framework name, or `null` if no scheduler was asked. */
+  cluster: text.nullable(),
+  /** Of the program that ran the drill. */
+  release: text,
+  /** `user@host` */
+  operator: text,
+});
+export type DrillOrigin = z.infer<typeof drillOriginSchema>;
+
 /** The result of one drill. It holds none of the operator's keys or values. Clients ignore unknown fields. */
 export const drillReportSchema = z.object({
   id: z.string().regex(/^[\w-]{1,64}$/),
   name: z.string().regex(/^[a-z][a-z-]{0,39}$/),
   place: z.enum(DRILL_PLACES),
   startedAtMs: wallMs,
+  /** Absent in a report that the scheduler has written itself, and in those of releases up to 0.10. */
+  origin: drillOriginSchema.optional(),
   outcome: z.enum(['passed', 'failed', 'aborted']),
   size: count,
   etcdVersion: text.nullable(),
@@ -115,6 +128,16 @@ export const NOT_MEASURED = {
   timeouts: [],
   notes: [],
 } satisfies Partial<DrillReport>;
+
+/** The two figures that a plan for disasters sets objectives for. Each is `null` if the drill has not measured it. */
+export interface RecoveryFigures {
+  readonly recoveryTimeMs: number | null;
+  readonly recoveryPointMs: number | null;
+}
+
+export function withRecoveryFigures(report: DrillReport): DrillReport & RecoveryFigures {
+  return { ...report, recoveryTimeMs: report.longestPauseMs, recoveryPointMs: report.writes?.lossMs ?? null };
+}
 
 /** Returns the result to compare a report with: the last one of the same drill in the same place. */
 export function previousOf(

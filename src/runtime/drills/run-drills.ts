@@ -13,7 +13,7 @@ import { readOriginal } from './copy-original.ts';
 import { connectorFor } from './etcd3-client.ts';
 import { readHistory, storeReport } from './history-client.ts';
 import { openLiveSite } from './live-site.ts';
-import { newDrillId, trialWorld } from './trial-world.ts';
+import { newDrillId, originOf, trialWorld } from './trial-world.ts';
 
 export interface DrillListener extends DrillProgress {
   note(text: string): void;
@@ -44,15 +44,17 @@ export async function runLiveDrills(
   const site = await openLiveSite(api, passwordFile, run.listener.note);
   try {
     const { objectives, listener: progress } = run;
+    const view = await site.view();
     const world = {
       site,
       objectives,
+      origin: originOf(view),
       progress,
       clock: createSystemClock(),
       connect: connectorFor(site.access),
       copy: null,
     };
-    const drills = fitting(run, (await site.view()).size);
+    const drills = fitting(run, view.size);
     await runInTurn(
       { ...run, drills },
       world,
@@ -72,6 +74,7 @@ export async function runDrillsOnCopy(
 ): Promise<void> {
   const { listener, objectives } = run;
   const original = await readOriginal(api);
+  const origin = originOf(original.view);
   const size = request.size ?? original.view?.size;
   const drills = size === undefined ? run.drills : fitting(run, size);
   const warn = (what: string) => (error: unknown) => listener.note(`${what}: ${describeError(error)}`);
@@ -84,7 +87,7 @@ export async function runDrillsOnCopy(
     async (error: unknown) => {
       // This is a finding about the real archive, so the metrics must show it.
       if (hasCode(error, 'archive-damaged'))
-        await keep(failedBeforehand(drills[0]?.name ?? '', size ?? 0, error));
+        await keep({ ...failedBeforehand(drills[0]?.name ?? '', size ?? 0, error), origin });
       throw error;
     },
   );
@@ -98,7 +101,8 @@ export async function runDrillsOnCopy(
     const cluster = await copy.start({ schedulerArgs: schedulerArgsFor(timeouts.copy) }, signal);
     try {
       listener.note(`its scheduler is at ${cluster.apiUrl}, and its logs are in ${cluster.directory}`);
-      const world = trialWorld(cluster, cluster.access, { source, timeouts, objectives, progress: listener });
+      const setting = { source, timeouts, objectives, origin, progress: listener };
+      const world = trialWorld(cluster, cluster.access, setting);
       await runInTurn({ ...run, drills, signal }, world, history, async (report) => {
         await keep({ ...report, hasOwnData });
         return report.outcome !== 'aborted' && report.times.fullStrengthMs !== null;

@@ -1,10 +1,13 @@
+import { BUILD } from '../../base/build.ts';
 import { createCopyChecks } from '../../drills/copy-checks.ts';
 import type { CopyFaults, CopySite } from '../../drills/drill-site.ts';
 import { STATUS_POLL_MS, until } from '../../drills/patience.ts';
 import { isSettled } from '../../drills/repairs.ts';
 import { type DrillWorld, patienceFor } from '../../drills/run-drill.ts';
-import { DRILL_PREFIX } from '../../protocol/api/drill-report.ts';
+import { DRILL_PREFIX, type DrillOrigin } from '../../protocol/api/drill-report.ts';
 import { recoveriesAnswerSchema } from '../../protocol/api/recoveries.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
+import { operatorName } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
 import type { LocalTrial } from '../trial/local-up.ts';
@@ -12,6 +15,11 @@ import { connectorFor, type EtcdAccess } from './etcd3-client.ts';
 import { trialFaults } from './trial-faults.ts';
 
 export const newDrillId = (): string => createSystemIds().uuid().slice(0, 8);
+
+/** @param real the status of the cluster that the drill is about, or `null` if there is none */
+export function originOf(real: PublishedView | null): DrillOrigin {
+  return { cluster: real?.framework.name ?? null, release: BUILD, operator: operatorName() };
+}
 
 /** Prepares a cluster that this process has started for drills. */
 export function trialWorld(
@@ -21,7 +29,8 @@ export function trialWorld(
     source,
     timeouts,
     ...given
-  }: Pick<CopySite, 'source' | 'timeouts'> & Pick<DrillWorld<CopyFaults>, 'progress' | 'objectives'>,
+  }: Pick<CopySite, 'source' | 'timeouts'> &
+    Pick<DrillWorld<CopyFaults>, 'progress' | 'objectives' | 'origin'>,
 ): DrillWorld<CopyFaults> {
   const { api } = trial;
   const clock = createSystemClock();

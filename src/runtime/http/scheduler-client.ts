@@ -98,7 +98,7 @@ function directRoute(url: string, absenceAdvice: Message | undefined): Scheduler
     hints: {
       unreachable: joinMessages([
         absenceAdvice === undefined ? '' : sentences`${absenceAdvice}\n`,
-        'Set the scheduler’s address with --scheduler http://<host>:<port>, or with ETCD_MESOS_SCHEDULER.\n',
+        'Set the scheduler’s address with --config, --scheduler http://<host>:<port> or ETCD_MESOS_SCHEDULER.\n',
         sentences`If no scheduler is running, ask the members from its host: ${command('status --direct')}\n`,
         'From another host, or with another --framework-name or --state-dir, add the scheduler’s options.',
       ]),
@@ -347,7 +347,7 @@ async function sendOnce(
 }
 
 /** Returns `user@host` as a valid header value. The scheduler records this name but does not verify it. */
-function operatorName(): string {
+export function operatorName(): string {
   return `${userName()}@${hostname()}`.replace(/[^\x21-\x7e]/g, '');
 }
 

@@ -1,6 +1,6 @@
 import { type LocalCheckReport, runCheck } from '../../drills/check-steps.ts';
 import { openEtcdAccess } from '../drills/etcd-access.ts';
-import { trialWorld } from '../drills/trial-world.ts';
+import { originOf, trialWorld } from '../drills/trial-world.ts';
 import type { LocalTrial } from './local-up.ts';
 
 /** Runs `etcd-mesos local up --check`. It injects four faults under write load and checks that the cluster recovers. */
@@ -19,6 +19,7 @@ export async function runLocalCheck(
     source: trial.directory,
     timeouts: { copy: {}, production: {} },
     objectives: {},
+    origin: originOf(null),
     progress: { happened: () => undefined, waiting: () => undefined },
   });
   return await runCheck(world, note, signal).finally(close);
