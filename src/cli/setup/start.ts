@@ -23,6 +23,7 @@ interface Flags {
   readonly master?: readonly string[];
   readonly marathon?: string;
   readonly dryRun?: true;
+  readonly wait?: true;
   readonly replaceService?: true;
   readonly yes?: true;
   readonly rehearseInto?: string;
@@ -41,6 +42,12 @@ export function register(command: Command): void {
   command
     .addOption(configOption('The configuration directory that init wrote').makeOptionMandatory())
     .addOption(new Option('--dry-run', 'Print the plan, and change nothing').conflicts('rehearseInto'))
+    .addOption(
+      new Option('--wait', 'Also wait until all members have the change').conflicts([
+        'dryRun',
+        'rehearseInto',
+      ]),
+    )
     .option(
       '--marathon <url>',
       'Marathon’s address, if it runs the scheduler',
@@ -64,6 +71,7 @@ export function register(command: Command): void {
         return value === undefined ? [] : [`${option.long}=${String(value)}`];
       }),
       isDryRun: given.dryRun === true,
+      awaitsRollout: given.wait === true,
       isConfirmed: given.yes === true,
       movesSite: given.master !== undefined,
       replacesOther: given.replaceService === true,

@@ -20,6 +20,7 @@ import { refuseOlderMembers } from './older-members-check.ts';
 import { bringsNewCa, isEstablished, type Plan, planScheduler } from './plan.ts';
 import type { Answer, Platform } from './platform.ts';
 import { say } from './programs.ts';
+import { awaitRollout, sizeWarnings } from './rollout.ts';
 import { inspectProxy, type ProxyRequest, startProxy } from './start-proxy.ts';
 import { type SchedulerPlan, type SchedulerRequest, startScheduler } from './start-scheduler.ts';
 import { openSystemd } from './systemd.ts';
@@ -34,6 +35,8 @@ export interface StartRequest extends SchedulerRequest, Pick<ProxyRequest, 'mast
   /** Options of the scheduler that hold only until the cluster serves. */
   readonly flags: readonly string[];
   readonly isDryRun: boolean;
+  /** `--wait` */
+  readonly awaitsRollout: boolean;
 }
 
 export async function start(request: StartRequest, clock: Clock): Promise<void> {
@@ -82,11 +85,10 @@ export async function startCluster(context: Context): Promise<void> {
   const planned = await planCluster(context);
   if (request.isDryRun) return printClusterPlan(planned);
 
-  const { view } = await applyClusterPlan(context, planned);
+  const applied = await applyClusterPlan(context, planned);
+  const { view } = request.awaitsRollout ? await awaitRollout(platform, waiter) : applied;
 
-  const { size } = cluster.lasting.options;
-  if (size !== null && size !== view.size)
-    say(`warning: the cluster’s size is ${view.size}, but ${OPTIONS_FILE} has ${size}.`);
+  for (const warning of sizeWarnings(cluster.lasting.options.size, view)) say(warning);
   await showStatus(platform, waiter);
   for (const risk of remainingRisks(planned.seen.wanted, view.tls?.authorities ?? []))
     say(`warning: ${risk}`);
@@ -117,8 +119,12 @@ async function planCluster({ cluster, platform, request, waiter }: Context): Pro
   return { seen, plan, edits: await siteSteps(cluster), usesFlags, proxyPreview };
 }
 
-function printClusterPlan({ seen: { service }, plan, edits, proxyPreview }: ClusterPlan): void {
+function printClusterPlan({ seen, plan, edits, proxyPreview }: ClusterPlan): void {
+  const { wanted, service, sighting } = seen;
   printPlan(plan, edits);
+
+  const keepsSize = sighting.state === 'answers' && !service.changes.some(({ option }) => option === 'size');
+  if (keepsSize) for (const warning of sizeWarnings(wanted.options.size, sighting.view)) say(warning);
   if (service.installed === null) for (const line of service.copyLines ?? []) say(line);
   if (proxyPreview !== null) printPlan(proxyPreview, []);
 }

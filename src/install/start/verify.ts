@@ -16,7 +16,7 @@ import { livingWriterError } from './writer-watch.ts';
 type Scheduler = Pick<Platform, 'look' | 'command'>;
 
 export const POLL_MS = 1_000;
-const FOR_ANSWER = 'for the scheduler’s answer';
+export const FOR_ANSWER = 'for the scheduler’s answer';
 /** A cluster that lacks a member serves, and its clients must not wait for an agent. */
 const DEGRADED_MS_MAX = MINUTE_MS;
 const SERVING_MS_MAX = 30 * MINUTE_MS;

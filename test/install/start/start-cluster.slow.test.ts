@@ -105,6 +105,7 @@ async function start({ inspect, backupFails, running, ...given }: Case): Promise
     marathon: undefined,
     flags: [],
     isDryRun: false,
+    awaitsRollout: false,
     isConfirmed: false,
     movesSite: false,
     replacesOther: false,
@@ -131,6 +132,16 @@ test('a start observes once, and takes the steps that a dry run prints', async (
   await start({ master: ['http://127.0.0.1:2'], movesSite: true });
   expect(stepsTaken()).toEqual([...planned, 'backup now']);
   expect(inspected).toHaveLength(1);
+});
+
+test.for([true, false])('a size that `scale` has changed is named, with isDryRun %s', async (isDryRun) => {
+  const options = JSON.parse(readFileSync(join(directory, 'options.json'), 'utf8')) as object;
+  writeFileSync(join(directory, 'options.json'), JSON.stringify({ ...options, 'cluster-size': 5 }));
+  const inspect = ({ fingerprint }: Wanted) => ({ installed: { fingerprint, options: null } });
+
+  await start({ inspect, running: { size: 3 }, isDryRun });
+
+  expect(printed).toContain('the cluster has the size 3, but options.json has 5');
 });
 
 describe.for<[string, Partial<PublishedView>]>([
