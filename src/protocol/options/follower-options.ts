@@ -57,7 +57,8 @@ const FOLLOWER_OPTIONS = {
   },
   stateDir: {
     ...OPTIONS.stateDir,
-    about: 'Directory for the follower’s state, spool and test restores. It needs room for the database.',
+    about:
+      'Directory for the follower’s state, spool and test restores. It needs room for twice the database.',
     otherwise: '~/.local/state/etcd-mesos/follower',
   },
   listen: { ...OPTIONS.listen, about: 'IP address on which the HTTP API listens.', initial: '127.0.0.1' },
