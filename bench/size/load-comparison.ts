@@ -17,7 +17,7 @@ export const PERIODS = {
   hash: 'a hash of the data',
   test: 'a scheduled test restore',
   cold: 'a backup with a cold cache',
-  replace: '`pod replace` of the leader',
+  replace: '`member replace` of the leader',
   repair: 'a killed member during a backup on a busy host',
 } as const;
 const TIMED: readonly string[] = [PERIODS.backup, PERIODS.test, PERIODS.repair];

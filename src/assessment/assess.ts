@@ -115,7 +115,7 @@ function problemsIn(view: PublishedView): readonly Problem[] {
 function lookAt(slot: string | null): Step {
   return slot === null
     ? { advice: 'Once you have dealt with the cause, check again:', command: 'status --warnings' }
-    : { advice: 'To see its task:', command: 'pod status', argument: 'slot' };
+    : { advice: 'To see its task:', command: 'member status', argument: 'slot' };
 }
 
 function defectsOf(members: PublishedView['members']): readonly Finding[] {

@@ -90,7 +90,7 @@ function stepOf(view: PublishedView, outlook: RecoveryOutlook): Step & { readonl
     return { advice: 'Nothing is recovered until you resume the plan:', command: 'plan resume recovery' };
   const paused = view.members.find((member) => member.paused !== null);
   if (paused !== undefined && outlook.state === 'waiting')
-    return { advice: 'The quorum may need a paused member:', command: `pod resume ${paused.slot}` };
+    return { advice: 'The quorum may need a paused member:', command: `member resume ${paused.slot}` };
   const isShutOut = found('certificate-expired') !== undefined && found('ca-cannot-sign') !== undefined;
   if (isShutOut || (outlook.needsNewAuthority === true && outlook.state === 'stuck'))
     return {

@@ -10,6 +10,7 @@ export interface CommandModule {
 /** A top-level command. Each command's code is loaded on demand, so that `run-member` starts quickly. */
 export interface CommandEntry {
   readonly name: string;
+  readonly alias?: string;
   /** One line for `etcd-mesos --help`. */
   readonly summary: string;
   /** Marks a long-running command that logs to stdout. Such a command survives a failure to write a log line. */
@@ -34,7 +35,15 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Inspect:': ['describe', 'status', 'endpoints', 'space', 'debug', 'diagnostics'],
   'Back up and recover:': ['backup', 'restore', 'recover', 'recovery', 'drill'],
   'Run a process:': ['scheduler', 'proxy', 'run-member', 'control-plane', 'local'],
+  'This program:': ['version', 'completion'],
 };
+
+export function findEntry(
+  entries: readonly CommandEntry[],
+  word: string | undefined,
+): CommandEntry | undefined {
+  return word === undefined ? undefined : entries.find(({ name, alias }) => word === name || word === alias);
+}
 
 export const groupOf = (name: string): string =>
   Object.entries(GROUPS).find(([, names]) => names.includes(name))?.[0] ?? 'Operate:';
@@ -82,9 +91,11 @@ export const COMMANDS: readonly CommandEntry[] = [
     load: () => import('./status/endpoints.ts'),
   },
   {
-    name: 'pod',
+    name: 'member',
+    // DC/OS' services have this command.
+    alias: 'pod',
     summary: 'List, restart, replace, pause or resume members',
-    load: () => import('./operations/pod.ts'),
+    load: () => import('./operations/member.ts'),
   },
   {
     name: 'leader',
@@ -203,7 +214,19 @@ export const COMMANDS: readonly CommandEntry[] = [
     isService: true,
     load: () => import('./local/local.ts'),
   },
+  {
+    name: 'version',
+    summary: 'Show the version',
+    load: () => import('./help/version.ts'),
+  },
+  {
+    name: 'completion',
+    summary: 'Print the script that completes these commands in bash, zsh or fish',
+    load: () => import('./help/completion-script.ts'),
+  },
 ];
+
+const NOT_ON_DCOS = ['init', 'deliver', 'start', 'remove-keys', 'completion'];
 
 /** The commands of `dcos etcd`. */
 export const DCOS_COMMANDS: readonly CommandEntry[] = [
@@ -212,7 +235,5 @@ export const DCOS_COMMANDS: readonly CommandEntry[] = [
     summary: 'Print the service’s package options, including the defaults',
     load: () => import('./dcos/describe.ts'),
   },
-  ...COMMANDS.filter(
-    (entry) => entry.isService !== true && !['init', 'deliver', 'start', 'remove-keys'].includes(entry.name),
-  ),
+  ...COMMANDS.filter(({ name, isService }) => isService !== true && !NOT_ON_DCOS.includes(name)),
 ];

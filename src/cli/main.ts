@@ -1,16 +1,17 @@
 import { type Command, CommanderError } from 'commander';
-import { BUILD_ID, VERSION } from '../base/build.ts';
 import { hideCredentials } from '../base/hide-credentials.ts';
 import { printable } from '../base/printable-text.ts';
 import { markAsError } from '../runtime/log/journal.ts';
 import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
-import { COMMANDS, DCOS_COMMANDS, groupOf } from './commands.ts';
+import { addCommands } from './add-commands.ts';
+import { COMMANDS, DCOS_COMMANDS, findEntry } from './commands.ts';
 import { knownCircumstances, noteCircumstances } from './common/advised-options.ts';
-import { acceptDirectory, applyDirectory, hasTypedConnection } from './common/directory-defaults.ts';
+import { applyDirectory, hasTypedConnection } from './common/directory-defaults.ts';
 import { pathOf } from './common/directory-uses.ts';
 import { warnOfRepetitions } from './common/repeated-options.ts';
 import { fail, surviveLostOutput } from './fatal-errors.ts';
 import { describePages } from './help/manual-pages.ts';
+import { VERSION_LINE } from './help/version.ts';
 import { WrappedCommand } from './help/wrapped-help.ts';
 import { normalizeBooleanFlags } from './switches.ts';
 
@@ -26,16 +27,16 @@ process.on('uncaughtException', (error) => void fail(error));
 await main(process.argv.slice(2));
 
 async function main(args: readonly string[]): Promise<void> {
+  // The scripts of `completion` ask in this way.
+  if (args[0] === 'complete' && args[1] === '--')
+    return await (await import('./help/complete.ts')).printCompletions(args.slice(2));
+
   const isDcos = args[0] === AS_DCOS_SUBCOMMAND;
   const words = isDcos ? args.slice(1) : args;
   const entries = isDcos ? DCOS_COMMANDS : COMMANDS;
   const program = new WrappedCommand('etcd-mesos')
     .description(USES)
-    .version(
-      `etcd-mesos ${VERSION} (build ${BUILD_ID}, node ${process.version})`,
-      '-V, --version',
-      'Show the version',
-    )
+    .version(VERSION_LINE, '-V, --version', 'Show the version')
     .helpOption('-h, --help', 'Show this help')
     .helpCommand('help [command]', 'Show help for a command')
     .addHelpText('after', '\nTo bring back deleted keys or Kubernetes objects, see backup undo --help.')
@@ -61,17 +62,9 @@ async function main(args: readonly string[]): Promise<void> {
   // Each of two mounts that hang can block three of Node's file threads. This counts only before the first file access.
   if (typed === 'scheduler' || isFollower) process.env['UV_THREADPOOL_SIZE'] ??= '10';
   if (isDcos) (await import('./dcos/subcommand.ts')).becomeSubcommand(program, entries, typed);
-  const loaded = await entries.find(({ name }) => name === typed)?.load();
-  for (const entry of entries) {
-    const command = program
-      .command(entry.name, { hidden: entry.isInternal === true })
-      .description(entry.summary)
-      .helpGroup(groupOf(entry.name));
-    if (entry.name === typed) loaded?.register(command);
-    acceptDirectory(command);
-  }
+  const loaded = await addCommands(program, entries, typed);
   warnOfRepetitions(program);
-  const isService = entries.some((entry) => entry.name === typed && entry.isService === true);
+  const isService = findEntry(entries, typed)?.isService === true;
   surviveLostOutput(isService || isFollower);
   // Making this call here would slow down a service's startup. Services that need the call make it later.
   if (!isService) keepNewSpaceSmall();

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 
 /**
  * Rewrites `argv` so that boolean flags accept `=true` and `=false`, as in etcdctl and kubectl. A flag is rewritten
@@ -17,6 +17,22 @@ export function normalizeBooleanFlags(argv: readonly string[], program: Command)
     const negated = `--no-${name.slice(2)}`;
     return isSwitch(negated) ? [negated] : [];
   });
+}
+
+/** Lets kubectl's `-o json` stand for `--json`, in the command and its subcommands. */
+export function acceptOutputFormat(outermost: Command): void {
+  const hasOwnOutput = ({ options }: Command): boolean =>
+    options.some(({ short, long }) => short === '-o' || long === '--output');
+
+  for (const command of commandsIn(outermost)) {
+    const hasJson = command.options.some(({ long }) => long === '--json');
+    // A command would take the option away from its subcommands.
+    if (!hasJson || commandsIn(command).some(hasOwnOutput)) continue;
+
+    command.addOption(
+      new Option('-o, --output <format>').choices(['json']).implies({ json: true }).hideHelp(),
+    );
+  }
 }
 
 const commandsIn = (command: Command): readonly Command[] => [

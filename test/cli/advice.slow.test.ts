@@ -100,7 +100,7 @@ describe('on a closed cluster', () => {
   });
 
   test('status completes the commands in parts, and prints an older scheduler’s text as it is', async () => {
-    const message = sentences`etcd-1 is paused; to resume, run ${command('pod resume', 'etcd-1')}`;
+    const message = sentences`etcd-1 is paused; to resume, run ${command('member resume', 'etcd-1')}`;
     const view = sampleView({
       blocked: [{ code: 'member-paused', slot: 'etcd-1', ...messageFields(message) }],
       warnings: [{ code: 'memory-low', message: 'see etcd-mesos space.' }],
@@ -108,14 +108,14 @@ describe('on a closed cluster', () => {
     await using api = await serveClosedApi(view);
     const options = `--scheduler ${api.url} --token-file 'read token'`;
     const output = await shell(`etcd-mesos status --warnings ${options}`);
-    const resume = `etcd-mesos pod resume etcd-1 --scheduler ${api.url} --token-file FILE_WITH_OPERATE_TOKEN`;
+    const resume = `etcd-mesos member resume etcd-1 --scheduler ${api.url} --token-file FILE_WITH_OPERATE_TOKEN`;
     expect(output.split('\n')).toEqual(
       expect.arrayContaining([
         `  etcd-1  member-paused: etcd-1 is paused; to resume, run ${resume}`,
         '  -  memory-low: see etcd-mesos space.',
         `  To start it again: ${resume}`,
         '  Raise `--mem`. If a member then neither serves nor gets it, run ' +
-          `\`pod restart\` with \`--force\`. To see which members have it: etcd-mesos update status ${options}`,
+          `\`member restart\` with \`--force\`. To see which members have it: etcd-mesos update status ${options}`,
         '  To change an option, restart the scheduler with it.',
       ]),
     );

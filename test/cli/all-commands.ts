@@ -1,9 +1,9 @@
 import { Command } from 'commander';
+import { addCommand } from '../../src/cli/add-commands.ts';
 import { COMMANDS } from '../../src/cli/commands.ts';
-import { acceptDirectory } from '../../src/cli/common/directory-defaults.ts';
 import { WrappedCommand } from '../../src/cli/help/wrapped-help.ts';
 
-/** Every command that can be run, by its words, such as `pod restart`. */
+/** Every command that can be run, by its words, such as `member restart`. */
 export async function allCommands(): Promise<ReadonlyMap<string, Command>> {
   const found = new Map<string, Command>();
   const add = (words: string, command: Command): void => {
@@ -22,11 +22,7 @@ export async function allCommands(): Promise<ReadonlyMap<string, Command>> {
 /** The program with all its commands loaded, and with their `--config`. It throws where it would exit. */
 export async function loadProgram(): Promise<Command> {
   const program = new WrappedCommand('etcd-mesos').exitOverride();
-  for (const { name, summary, isInternal, load } of COMMANDS) {
-    const command = program.command(name, { hidden: isInternal === true }).description(summary);
-    (await load()).register(command);
-    acceptDirectory(command);
-  }
+  for (const entry of COMMANDS) addCommand(program, entry, await entry.load());
   return program;
 }
 

@@ -41,7 +41,7 @@ describe('help', () => {
   test.for([
     ['status'],
     ['endpoints'],
-    ['pod', 'restart'],
+    ['member', 'restart'],
     ['leader', 'move'],
     ['debug', 'offers'],
     ['local'],

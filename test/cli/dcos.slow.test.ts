@@ -45,7 +45,9 @@ describe.skipIf(lacks('openssl'))('through the Admin Router', () => {
   test('both tokens go to the selected service, and suggested commands name that service', async () => {
     api = apiOf(
       sampleView({
-        blocked: [{ code: 'paused', slot: null, ...messageFields(sentences`run ${command('pod resume')}`) }],
+        blocked: [
+          { code: 'paused', slot: null, ...messageFields(sentences`run ${command('member resume')}`) },
+        ],
       }),
     );
     const { stdout } = await runCli(['--as-dcos-subcommand', '--name', '/team/etcd', 'status'], {
@@ -53,7 +55,7 @@ describe.skipIf(lacks('openssl'))('through the Admin Router', () => {
       ETCD_MESOS_API_TOKEN: 'secret',
       ETCD_MESOS_SCHEDULER: `${router.url}/elsewhere`,
     });
-    expect(stdout).toContain('run dcos etcd --name=/team/etcd pod resume');
+    expect(stdout).toContain('run dcos etcd --name=/team/etcd member resume');
     expect(router.requests).toMatchObject([
       {
         line: 'GET /service/team/etcd/v1/view',

@@ -121,7 +121,7 @@ const AS_SCHEDULER = ['scheduler', 'check', 'permissions', 'status --direct', 'd
 const paths = below(await programOf())
   .filter(({ commands }) => commands.length === 0)
   .map(pathOf);
-const WITHOUT = paths.filter((path) => /^(local|run-member|control-plane)/.test(path));
+const WITHOUT = paths.filter((path) => /^(local|run-member|control-plane|version|completion)/.test(path));
 const special = [...TAKEN.keys(), ...AS_SCHEDULER, ...WITHOUT, 'backup undo', 'backup copy'];
 
 // Other files share this module.
@@ -192,7 +192,7 @@ describe('the environment', () => {
 
   test.for([
     ['status', 'SCHEDULER', 'http://127.0.0.1:5'],
-    ['pod list', 'TOKEN_FILE', '/other/token'],
+    ['member list', 'TOKEN_FILE', '/other/token'],
     ['backup list', 'ARCHIVE', '/other/archive'],
     ['proxy status', 'FRAMEWORK_NAME', 'theirs'],
     ...AS_SCHEDULER.slice(1).map((line) => [line, 'FRAMEWORK_NAME', 'theirs'] as const),

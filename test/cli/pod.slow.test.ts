@@ -48,7 +48,7 @@ const DISRUPTION = {
   kind: 'restart',
   slot: 'etcd-1',
   by: 'alice',
-  reason: 'pod restart',
+  reason: 'member restart',
   openedAtMs: 1,
   forced: false,
   step: 'its task ends',
@@ -69,7 +69,7 @@ const lineOf = (sequence: number, slot: string, text: string): PublishedView['st
   reason: 'asked for',
 });
 
-describe('pod restart', () => {
+describe('member restart', () => {
   const RESTART = '/v1/pod/etcd-1/restart?force=false';
 
   test('waits until the member is healthy, and prints its activity', async () => {
@@ -158,7 +158,7 @@ describe('other commands wait until they are done', () => {
   });
 });
 
-test('pod status prints a tree', async () => {
+test('member status prints a tree', async () => {
   const task = (name: string, status: string) => ({ id: `${name}__1`, name, status });
   const instances = [
     { name: 'etcd-0', tasks: [task('etcd-0-server', 'RUNNING'), task('etcd-0-client', 'RUNNING')] },

@@ -94,7 +94,7 @@ describe('recover', () => {
 
     const members = waiting.members.map((member) => ({ ...member, paused: { by: 'alice', atMs: 0 } }));
     const { stdout, stderr } = await run('recover', '', { ...waiting, members });
-    expect(stdout).toContain('pod resume');
+    expect(stdout).toContain('member resume');
     expect(stderr).toContain('Nothing was changed');
   });
 

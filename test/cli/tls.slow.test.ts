@@ -96,8 +96,8 @@ test.for([
     const { code, stdout } = await runCli(['tls', 'revoke', 'app', '--scheduler', api.url], ENVIRONMENT);
 
     expect([code, api.commands.length]).toEqual([0, 1]);
-    expect(stdout.match(/etcd-mesos pod restart.*/g)).toEqual(
-      restarts.map((words) => `etcd-mesos pod restart ${words} --scheduler ${api.url}`),
+    expect(stdout.match(/etcd-mesos member restart.*/g)).toEqual(
+      restarts.map((words) => `etcd-mesos member restart ${words} --scheduler ${api.url}`),
     );
   },
 );

@@ -20,8 +20,11 @@ import { silentLogger } from '../silent-logger.ts';
  */
 
 async function commands(): Promise<string[]> {
-  const all = COMMANDS.map(async ({ name, load }) => {
-    const command = new Command(name);
+  const names = COMMANDS.flatMap(({ name, alias, load }) =>
+    (alias === undefined ? [name] : [name, alias]).map((word) => ({ word, load })),
+  );
+  const all = names.map(async ({ word, load }) => {
+    const command = new Command(word);
     (await load()).register(command);
     return commandLines(command, '');
   });

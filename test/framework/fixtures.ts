@@ -58,7 +58,7 @@ export function disruption(changes: Partial<Disruption> = {}): Disruption {
     seat: 'etcd-0-seat',
     task: 'etcd-0__one',
     by: 'alice',
-    reason: 'pod restart',
+    reason: 'member restart',
     openedAtMs: 1,
     forced: false,
     handoverMs: 0,

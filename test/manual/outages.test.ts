@@ -31,7 +31,7 @@ test('the advice of status runs as printed, for a dead host and for a dead sched
     );
   mesos.stopAgent(2);
   await mesos.killHost(2);
-  await operator.run(await shown(/etcd-mesos pod replace .*/));
+  await operator.run(await shown(/etcd-mesos member replace .*/));
   await shown(/is healthy: 3 of 3/);
 
   await operator.kill('etcd-mesos scheduler');

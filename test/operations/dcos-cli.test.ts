@@ -92,8 +92,8 @@ describe.skipIf(isSkipped)('the zip', () => {
   test('offers every command that is not a long-running process, with help that says dcos etcd', async () => {
     const overview = await outputOf('--help');
     for (const { name, isService = false } of COMMANDS) {
-      const isOffered = !isService && !['init', 'deliver', 'start'].includes(name);
-      expect(overview.includes(`\n  ${name} `), name).toBe(isOffered);
+      const isOffered = !isService && !/^(init|deliver|start|remove-keys|completion)$/.test(name);
+      expect(new RegExp(`\n  ${name}[ |]`).test(overview), name).toBe(isOffered);
       if (!isOffered) continue;
       const help = await outputOf(name, '--help');
       expect(help).toContain(`Usage: dcos etcd ${name}`);

@@ -97,7 +97,7 @@ test('the alarm CORRUPT ends as status advises, whether no member differs, one, 
   for (const other of others) await diverge(other, other.slot);
   await raiseAlarm();
   expect(await awaitStatus(trial, 'cannot identify the corrupt member')).toMatch(
-    /`alarm disarm CORRUPT`.*`leader move --to`.*`pod replace` the others/,
+    /`alarm disarm CORRUPT`.*`leader move --to`.*`member replace` the others/,
   );
   await trial.command('alarm', 'disarm', 'CORRUPT');
   await awaitStatus(trial, 'the voters have inconsistent data');

@@ -474,7 +474,7 @@ describe('a member on an unreachable agent', () => {
     world.silentMs = 1_000;
     expect(told(0)).toEqual([]);
     world.silentMs = 6_000;
-    expect(told(0).join()).toMatch(/replaced 1m after Mesos reports .* etcd-mesos pod replace etcd-2$/);
+    expect(told(0).join()).toMatch(/replaced 1m after Mesos reports .* etcd-mesos member replace etcd-2$/);
     unreachable(world, 'etcd-2');
     expect(told(20_000).join()).toContain('replaced in 40s, after 1m in all');
     expect(told(40_000)).toEqual([]);

@@ -82,7 +82,7 @@ test('time without a quorum does not count against a learner', () => {
   expect(world.learner()?.lost).toBeNull();
 });
 
-test.for([false, true])('pod replace gives a learner up at once (has received: %s)', (hasReceived) => {
+test.for([false, true])('member replace gives a learner up at once (has received: %s)', (hasReceived) => {
   const world = joining();
   world.hasReceived = hasReceived;
 
@@ -91,7 +91,7 @@ test.for([false, true])('pod replace gives a learner up at once (has received: %
   expect(world.seat('etcd-2').id).toBe('seat-5');
 });
 
-test('a repeated pod replace keeps its learner, unless that has received nothing', () => {
+test('a repeated member replace keeps its learner, unless that has received nothing', () => {
   const world = joining((whole) => whole.replace());
 
   world.hasReceived = true;
@@ -101,7 +101,7 @@ test('a repeated pod replace keeps its learner, unless that has received nothing
   expect(world.replace().message).toContain('replacing the learner');
 });
 
-test('a voter that etcd lists at another peer URL is reported until pod replace has replaced it', () => {
+test('a voter that etcd lists at another peer URL is reported until member replace has replaced it', () => {
   const world = new SmallWorld();
   world.until(() => world.isWhole());
   const { memberId } = world.member('etcd-2');

@@ -63,7 +63,7 @@ it('a paused recovery plan still relaunches terminated tasks', () => {
   world.until(() => done(world, 'relaunch') && world.isWhole());
 });
 
-it('a paused recovery plan blocks maintenance moves and pod replace', () => {
+it('a paused recovery plan blocks maintenance moves and member replace', () => {
   const world = wholeWorld();
   hold(world);
   world.maintenance.set(world.seat('etcd-1').agentId, world.nowMs + 60_000);

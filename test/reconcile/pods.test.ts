@@ -48,7 +48,7 @@ it.each<[string, (world: SmallWorld) => CommandAnswer]>([
   world.until(isDone);
 });
 
-describe('pod restart', () => {
+describe('member restart', () => {
   it('is recorded once, for the first operator who requests it', () => {
     const world = wholeWorld();
     expect(pod(world, 'restart', 'etcd-1')).toMatchObject({ outcome: 'done' });
@@ -107,7 +107,7 @@ describe('pod restart', () => {
     world.until(() => world.isWhole());
     expect(pod(world, 'restart', 'etcd-1', true)).toMatchObject({
       outcome: 'refused',
-      hint: 'Use pod replace etcd-1.',
+      hint: 'Use member replace etcd-1.',
     });
     expect(pod(world, 'replace', 'etcd-1').outcome).toBe('done');
   });
@@ -134,7 +134,7 @@ describe('pod restart', () => {
   });
 });
 
-describe('pod replace', () => {
+describe('member replace', () => {
   it('lets a healthy member vote until its successor is ready', () => {
     const world = wholeWorld();
     const { id } = world.seat('etcd-1');
@@ -238,7 +238,7 @@ describe('pod replace', () => {
   });
 });
 
-describe('pod pause', () => {
+describe('member pause', () => {
   it('a paused member stops, and later resumes with the same data', () => {
     const world = wholeWorld();
     const before: Seat = world.seat('etcd-1');
@@ -251,7 +251,7 @@ describe('pod pause', () => {
     });
     expect(pod(world, 'restart', 'etcd-1')).toMatchObject({
       outcome: 'refused',
-      hint: 'Use etcd-mesos pod resume etcd-1.',
+      hint: 'Use etcd-mesos member resume etcd-1.',
     });
     expect(pod(world, 'resume', 'etcd-1').outcome).toBe('done');
     expect(pod(world, 'resume', 'etcd-1').outcome).toBe('already');

@@ -217,7 +217,7 @@ describe('a larger quota with a larger disk', () => {
 const MOVES: Readonly<Record<string, (world: SmallWorld) => void>> = {
   'a larger disk': (world) => restartWith(world, { resources: sizesFor(world, 256).resources }),
   maintenance: (world) => world.maintenance.set(world.seat('etcd-1').agentId, world.nowMs + 60_000),
-  'pod replace': (world) =>
+  'member replace': (world) =>
     world.tell({ kind: 'pod', verb: 'replace', slot: 'etcd-1', force: false, by: 'bob' }),
 };
 

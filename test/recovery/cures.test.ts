@@ -58,7 +58,7 @@ test('members that are killed for memory get a larger --mem without a quorum, an
   await trial.hosts.powerOn(...unmounted);
   await awaitStatus(
     trial,
-    'Mount the disk. If the member does not recover, run `pod restart` with `--force`',
+    'Mount the disk. If the member does not recover, run `member restart` with `--force`',
   );
 
   // A stopped supervisor cannot notice its disk first. The other disk stays away, so its member is replaced.

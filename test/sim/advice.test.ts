@@ -141,7 +141,7 @@ const CASES: readonly Case[] = [
       onEach((world, host) => world.suspectData(host, true)),
       killTasks,
     ),
-    advice: 'Fix what keeps etcd from starting, then run `pod restart` with `--force`',
+    advice: 'Fix what keeps etcd from starting, then run `member restart` with `--force`',
     follow: inTurn(
       onEach((world, host) => world.suspectData(host, false)),
       force('restart'),

@@ -48,8 +48,8 @@ export function createDamageOperator(
     const [next] = wrong
       .filter(({ lost }) => lost === null)
       .toSorted((a, b) => Number(serves(a)) - Number(serves(b)));
-    const first = world.blocked().find(({ message }) => /pod replace \S+ first/.test(message))?.slot;
-    const slot = first ?? (report.includes('pod replace') ? next?.slot : undefined);
+    const first = world.blocked().find(({ message }) => /member replace \S+ first/.test(message))?.slot;
+    const slot = first ?? (report.includes('member replace') ? next?.slot : undefined);
     if (slot !== undefined) world.send({ kind: 'pod', verb: 'replace', slot, by, force: false });
   };
 }

@@ -19,7 +19,7 @@ function sendPodCommand(world: World, verb: PodVerb, slot: string, force = false
 /** Creates a fault that sends a pod command, sometimes followed by a second command that may overlap the first. */
 function podCommand(verb: PodVerb, participle: string): Fault {
   return {
-    name: `pod ${verb}`,
+    name: `member ${verb}`,
     inject: async (context) => {
       const { world, random, say } = context;
       const force = random.chance(0.15);
@@ -38,7 +38,7 @@ export const POD_COMMANDS: readonly Fault[] = [
   podCommand('restart', 'restarted'),
   podCommand('replace', 'replaced'),
   {
-    name: 'pod pause',
+    name: 'member pause',
     inject: async (context) => {
       const { world, random, say } = context;
       const slot = anySlot(context);

@@ -51,8 +51,8 @@ const CLOCK = 'its clock is wrong';
 
 const EVENTS: Readonly<Record<'command' | 'member' | 'host', Readonly<Record<string, Event>>>> = {
   command: {
-    'pod restart': command('pod restart SLOT --no-wait'),
-    'pod replace': command('pod replace SLOT --no-wait'),
+    'member restart': command('member restart SLOT --no-wait'),
+    'member replace': command('member replace SLOT --no-wait'),
     'backup now': command('backup now'),
     'tls revoke': command('tls issue alice --overwrite --out DIRECTORY', 'tls revoke alice --no-wait'),
     'tls rotate-ca': command('tls rotate-ca'),

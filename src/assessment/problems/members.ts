@@ -5,12 +5,12 @@ const OFFERS = { advice: 'To see why no offer fits:', command: 'debug offers' };
 const REPAIR = { advice: 'To follow the repair:', command: 'plan show recovery' };
 const DEPLOYMENT = { advice: 'To see the deployment:', command: 'plan show deploy' };
 const CROWDED = {
-  remedy: sentences`Add agents elsewhere, and move a member with ${commandName('pod replace')}.`,
-  next: { advice: 'To choose one:', command: 'pod status' },
+  remedy: sentences`Add agents elsewhere, and move a member with ${commandName('member replace')}.`,
+  next: { advice: 'To choose one:', command: 'member status' },
 };
 const BACKS_OFF = { remedy: 'Fix what makes the task fail: see the message, and the task’s `stderr`.' };
 const MORE_MEMORY = {
-  remedy: sentences`Raise ${option('--mem')}. If a member then neither serves nor gets it, run ${commandName('pod restart', '--force')}.`,
+  remedy: sentences`Raise ${option('--mem')}. If a member then neither serves nor gets it, run ${commandName('member restart', '--force')}.`,
   next: { advice: 'To see which members have it:', command: 'update status' },
 };
 
@@ -34,7 +34,7 @@ export const MEMBER_PROBLEMS = {
     meaning:
       'In the last half hour, an agent could not start a task as [the members’ user](security.md#the-members-user).',
     remedy: sentences`Prepare the agent, or correct ${option('--user')}.`,
-    next: { advice: 'To see the members:', command: 'pod status' },
+    next: { advice: 'To see the members:', command: 'member status' },
   }),
   'artifact-missing': row('warning', 'data', 'Blocked', {
     meaning: 'This scheduler lacks the member’s tarball. A copy on the volume is tried every minute.',
@@ -44,12 +44,12 @@ export const MEMBER_PROBLEMS = {
   'cure-lacks-room': row('warning', 'data', 'Blocked', {
     meaning:
       'A member is down, and its agent has no room for [the new CPUs or memory](update.md#members-that-are-down).',
-    remedy: sentences`Free resources on the member’s agent, or ask for less. With a quorum, ${commandName('pod replace')} moves the member.`,
+    remedy: sentences`Free resources on the member’s agent, or ask for less. With a quorum, ${commandName('member replace')} moves the member.`,
     keepsMemberDown: true,
   }),
   'disk-nearly-full': row('warning', 'service', 'DiskNearlyFull', {
     meaning: 'A member’s disk has less room than etcd [may need](troubleshoot.md#etcdmesosdisknearlyfull).',
-    remedy: sentences`Free space on that disk, or move the member with ${commandName('pod replace')}.`,
+    remedy: sentences`Free space on that disk, or move the member with ${commandName('member replace')}.`,
   }),
   'disk-space-unknown': row('unproven', 'service', 'Notice', {
     meaning: 'The member’s disk reports no size.',
@@ -58,7 +58,7 @@ export const MEMBER_PROBLEMS = {
   'few-open-files': row('warning', 'service', 'Warning', {
     meaning:
       'The agent allows at most 1024 open files. etcd keeps 150, and clients wait once the rest are used.',
-    remedy: sentences`Raise \`LimitNOFILE\` for the agent, restart it, then run ${commandName('pod restart')}.`,
+    remedy: sentences`Raise \`LimitNOFILE\` for the agent, restart it, then run ${commandName('member restart')}.`,
   }),
   'flag-not-used': row('warning', 'service', 'Warning', {
     meaning: 'A member runs without some of [`--etcd-flags`](configure.md#flags-of-etcd).',
@@ -83,7 +83,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'image-not-used': row('warning', 'service', 'Warning', {
     meaning: 'The agent could not start the image, so the member runs from the tarball.',
-    remedy: sentences`If you need the image, fix the cause and run ${commandName('pod restart')}.`,
+    remedy: sentences`If you need the image, fix the cause and run ${commandName('member restart')}.`,
   }),
   'launch-backs-off': row('warning', 'data', 'Blocked', {
     meaning: 'The task fails soon after each launch.',
@@ -98,12 +98,12 @@ export const MEMBER_PROBLEMS = {
   'learner-empty': row('warning', 'data', 'Blocked', {
     meaning:
       'A new member receives nothing, and [will be given up](reference/members.md#failures) for another agent.',
-    remedy: sentences`Open the peer ports between the agents, in both directions. ${commandName('pod replace')} skips the wait.`,
+    remedy: sentences`Open the peer ports between the agents, in both directions. ${commandName('member replace')} skips the wait.`,
   }),
   'learner-lags': row('warning', 'data', 'Blocked', {
     meaning:
       'A new member has not caught up after 10 minutes, or was filled from a damaged one. Other membership changes wait.',
-    remedy: sentences`Check its disk, and its connection to the leader. ${commandName('pod replace')} starts over.`,
+    remedy: sentences`Check its disk, and its connection to the leader. ${commandName('member replace')} starts over.`,
   }),
   'loopback-address': row('warning', 'service', 'Warning', {
     meaning:
@@ -118,7 +118,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'member-failed': row('warning', 'data', 'Blocked', {
     meaning: 'The supervisor runs, but etcd cannot start.',
-    remedy: sentences`Fix what keeps etcd from starting, then run ${commandName('pod restart', '--force')}.`,
+    remedy: sentences`Fix what keeps etcd from starting, then run ${commandName('member restart', '--force')}.`,
     keepsMemberDown: true,
   }),
   'member-in-doubt': row('warning', 'data', 'Blocked', {
@@ -134,7 +134,7 @@ export const MEMBER_PROBLEMS = {
   'member-unhealthy': row('warning', 'data', 'MemberDown', {
     meaning: 'The member does not [serve](operate.md#when-a-member-is-healthy).',
     guidance:
-      'Look for the cause in the message and the member’s [logs](operate.md#read-the-logs). With a quorum, `pod replace` replaces it at once.',
+      'Look for the cause in the message and the member’s [logs](operate.md#read-the-logs). With a quorum, `member replace` replaces it at once.',
     isPartOfOutage: true,
   }),
   'member-without-place': row('warning', 'data', 'Blocked', {
@@ -143,7 +143,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'members-differ': row('grave', 'data', 'MembersDiffer', {
     meaning: '[Members have different data.](troubleshoot.md#members-have-different-data)',
-    remedy: sentences`Compare their keys. Then ${commandName('leader move --to')} the member that you trust, and ${commandName('pod replace')} those that differ from it.`,
+    remedy: sentences`Compare their keys. Then ${commandName('leader move --to')} the member that you trust, and ${commandName('member replace')} those that differ from it.`,
     next: { advice: 'Take a backup before you change anything:', command: 'backup now' },
   }),
   'memory-low': row('warning', 'service', 'Warning', {
@@ -191,7 +191,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'peer-url-differs': row('warning', 'data', 'Blocked', {
     meaning: 'etcd lists a member at an address where it does not listen, so no snapshot can reach it.',
-    remedy: sentences`Run ${commandName('pod replace')}, or correct the address with \`etcdctl member update\`.`,
+    remedy: sentences`Run ${commandName('member replace')}, or correct the address with \`etcdctl member update\`.`,
   }),
   'place-incomplete': row('warning', 'data', 'Blocked', {
     meaning:
@@ -223,7 +223,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'volume-blank': row('warning', 'data', 'Blocked', {
     meaning: 'The volume is empty or unusable. Without a quorum, the member cannot be replaced.',
-    remedy: sentences`Mount the disk. If the member does not recover, run ${commandName('pod restart', '--force')}.`,
+    remedy: sentences`Mount the disk. If the member does not recover, run ${commandName('member restart', '--force')}.`,
     keepsMemberDown: true,
   }),
   'volume-may-be-needed': row('warning', 'service', 'Blocked', {
@@ -236,7 +236,7 @@ export const MEMBER_PROBLEMS = {
     meaning: 'The cluster survives fewer failures than it should.',
     guidance:
       'Bring the missing members back, or wait for their replacement. Their own codes say what that waits for.',
-    next: { advice: 'To see the members:', command: 'pod status' },
+    next: { advice: 'To see the members:', command: 'member status' },
   }),
   'waits-for-name': row('notice', 'service', 'Blocked', {
     meaning: 'The member’s DNS name is being set up.',

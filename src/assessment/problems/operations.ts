@@ -12,7 +12,7 @@ const SPACE = { advice: 'To see what takes the space:', command: 'space' };
 export const OPERATION_PROBLEMS = {
   corrupt: row('grave', 'data', 'EtcdAlarm', {
     meaning: 'An alarm or a refused start has put [the members’ data in doubt](space.md#corrupt).',
-    remedy: sentences`If no majority comes to agree, stop the clients and run ${commandName('alarm disarm CORRUPT')}. Then ${commandName('leader move --to')} the member that you trust, and ${commandName('pod replace')} the others in turn, first those that are down.`,
+    remedy: sentences`If no majority comes to agree, stop the clients and run ${commandName('alarm disarm CORRUPT')}. Then ${commandName('leader move --to')} the member that you trust, and ${commandName('member replace')} the others in turn, first those that are down.`,
     keepsMemberDown: true,
     next: ALARMS,
   }),
@@ -84,7 +84,7 @@ export const OPERATION_PROBLEMS = {
   'member-paused': row('warning', 'data', 'Blocked', {
     meaning: 'An operator has paused the member.',
     guidance: 'Resume the member when your work on it is done.',
-    next: { advice: 'To start it again:', command: 'pod resume', argument: 'slot' },
+    next: { advice: 'To start it again:', command: 'member resume', argument: 'slot' },
   }),
   'nearly-full': row('warning', 'data', 'Warning', {
     meaning: 'The data is near etcd’s [quota](space.md).',

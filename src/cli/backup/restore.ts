@@ -176,7 +176,9 @@ function checkOptions(command: Command, { intoCluster }: Flags): void {
   if (intoCluster !== true) {
     if (misplaced !== undefined) command.error(`error: ${misplaced} needs --into-cluster`);
     if (command.getOptionValue('archive') === undefined)
-      command.error("error: required option '--archive <location>' not specified (or use --into-cluster)");
+      command.error(
+        'error: name the backups with --config <directory> or --archive <location>, or use --into-cluster',
+      );
     return;
   }
   if (misplaced === '--name' && dcosMode() !== null)

@@ -56,9 +56,9 @@ export const DIRECTORY_USES: Readonly<Record<string, DirectoryUse>> = {
   defragment: ['connection'],
   endpoints: ['connection'],
   leader: ['connection'],
+  member: ['connection'],
   'move-in': ['connection'],
   plan: ['connection'],
-  pod: ['connection'],
   recover: ['connection'],
   scale: ['connection'],
   space: ['connection'],
@@ -92,6 +92,8 @@ export const DIRECTORY_USES: Readonly<Record<string, DirectoryUse>> = {
   local: 'none',
   'run-member': 'none',
   'control-plane': 'none',
+  version: 'none',
+  completion: 'none',
 };
 
 /** Fits the parts to a follower's directory. A command that keeps `connection` says that it needs a scheduler. */

@@ -49,7 +49,7 @@ export async function takeArchive(
   const missing = rowsOf(command).find(({ isNeeded }) => isNeeded);
   return missing === undefined || hasScheduler
     ? []
-    : command.error(`error: required option '${missing.flags}' not specified`);
+    : command.error(`error: name the backups with --config <directory>, or with ${missing.flags}`);
 }
 
 export async function takeDrillArchive(command: Command, directory: string | undefined): Promise<Overrides> {

@@ -13,7 +13,15 @@ import { printNote } from './output.ts';
 /** The commands that change nothing. Any other one refuses, so a new command is safe without a row. */
 const READING: readonly string[] = [
   ...['check', 'permissions', 'status', 'diagnostics', 'endpoints', 'space', 'debug offers', 'proxy status'],
-  ...['pod list', 'pod status', 'pod info', 'plan list', 'plan status', 'update status', 'alarm list'],
+  ...[
+    'member list',
+    'member status',
+    'member info',
+    'plan list',
+    'plan status',
+    'update status',
+    'alarm list',
+  ],
   ...[
     'backup status',
     'backup list',

@@ -11,7 +11,7 @@ import {
   configuredService,
 } from '../../runtime/http/dcos-settings.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
-import type { CommandEntry } from '../commands.ts';
+import { type CommandEntry, findEntry } from '../commands.ts';
 import { enterDcosMode } from '../common/dcos-mode.ts';
 import { parserOf } from '../common/option-values.ts';
 import { prettyJson, printNote } from '../common/output.ts';
@@ -97,8 +97,7 @@ export function becomeSubcommand(
       });
       return { ...adminRouterRoute(service.cluster, service.name), onAbsence };
     },
-    programFor: (command) =>
-      entries.some(({ name }) => name === command.split(' ')[0]) ? programName() : null,
+    programFor: (command) => (findEntry(entries, command.split(' ')[0]) ? programName() : null),
   });
 }
 

@@ -18,7 +18,7 @@ const PAGES: Readonly<Record<string, readonly string[]>> = {
   endpoints: ['docs/clients.md'],
   debug: ['docs/placement.md'],
   diagnostics: ['docs/monitoring.md'],
-  pod: ['docs/operate.md'],
+  member: ['docs/operate.md'],
   leader: ['docs/operate.md'],
   update: ['docs/update.md'],
   plan: ['docs/update.md'],
@@ -42,6 +42,8 @@ const PAGES: Readonly<Record<string, readonly string[]>> = {
   'run-member': ['docs/reference/members.md'],
   'control-plane': ['docs/reference/kubernetes-scripts.md'],
   local: ['docs/try.md'],
+  version: ['docs/upgrade.md'],
+  completion: ['docs/operate.md'],
 };
 
 export function listPages(command: Command): readonly string[] {

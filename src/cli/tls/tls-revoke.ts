@@ -83,7 +83,7 @@ function adviseRestarts({ members, health }: PublishedView): readonly Message[] 
   const lines: Message[] = [
     `Connections that are already open stay open. To close them, ${when}restart each member:`,
   ];
-  for (const slot of slots) lines.push(sentences`  ${command('pod restart', slot, ...force)}`);
+  for (const slot of slots) lines.push(sentences`  ${command('member restart', slot, ...force)}`);
   if (losesQuorum) lines.push('Clients cannot write during a restart.');
   return lines;
 }

@@ -127,7 +127,7 @@ function withoutValidToken(context: ApiContext, policy: AccessPolicy, ownUrl: st
   const header = isDcosLogin(context.req.header('authorization'))
     ? 'X-Etcd-Mesos-Token:'
     : 'Authorization: Bearer';
-  const hint = `Use --token-file,${local === '' ? ' or' : ''} set the header "${header} <token>"${local}.`;
+  const hint = `Use --config or --token-file,${local === '' ? ' or' : ''} set the header "${header} <token>"${local}.`;
   return problem(context, 401, error, hint);
 }
 

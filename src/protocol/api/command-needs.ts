@@ -9,15 +9,18 @@ const NEEDS: readonly (readonly [Need, RegExp | null])[] = [
   ['members', /^(status|diagnostics) --direct\b/],
   ...Object.values(RESTRICTED_ROUTES).map(({ access, command }) => [access, command] as const),
   [GET, /^(status|endpoints|debug offers|tls ca|recovery show|drill (run|history|show))\b/],
-  [GET, /^((pod|plan|alarm|recovery) list|(pod|plan|update|tls|backup) status|pod info|plan show)\b/],
+  [
+    GET,
+    /^((member|pod) (list|status|info)|(plan|alarm|recovery) list|(plan|update|tls|backup) status|plan show)\b/,
+  ],
   [
     POST,
-    /^((pod|plan|update|tls|leader|alarm|move-in) \w+|scale|defragment|backup now|drill abort|uninstall)\b/,
+    /^((member|pod|plan|update|tls|leader|alarm|move-in) \w+|scale|defragment|backup now|drill abort|uninstall)\b/,
   ],
   ['archive', /^(backup (?!copy|follow)\w+|restore)\b/],
 ];
 
-/** @param command the words after `etcd-mesos`, such as `pod resume etcd-1` */
+/** @param command the words after `etcd-mesos`, such as `member resume etcd-1` */
 export function needOf(command: string): Need | null {
   return NEEDS.find(([, pattern]) => pattern?.test(command))?.[0] ?? null;
 }

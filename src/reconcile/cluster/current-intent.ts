@@ -132,7 +132,7 @@ function bringUpLearner(
   if (emptiness !== null) block(pass, 'learner-empty', intent.slot, emptiness);
   else if (isLagging(pass, membership, addSeat)) {
     const message = lacksWrites(pass, membership, addSeat)
-      ? sentences`the learner has the leader’s whole log, but not all of its writes. Run \`${command('pod replace', intent.slot)}\` first`
+      ? sentences`the learner has the leader’s whole log, but not all of its writes. Run \`${command('member replace', intent.slot)}\` first`
       : `the learner (${peerPortOf(addSeat)}) has not caught up with the leader after ${formatAge(LEARNER_LAG_MS)}`;
     block(pass, 'learner-lags', intent.slot, message);
   }

@@ -13,7 +13,7 @@ export function moveForUpdate(seat: DraftSeat): void {
   abandonSeat(seat, { cause: 'moved', message: MOVE_REASON + seat.hostname });
 }
 
-/** An operator's `pod replace` has the same cause, and a rollout must not take that back. */
+/** An operator's `member replace` has the same cause, and a rollout must not take that back. */
 export function isMovedByUpdate({ lost }: Seat): boolean {
   return lost?.cause === 'moved' && lost.message.startsWith(MOVE_REASON);
 }

@@ -66,7 +66,7 @@ function answerPlanCommand(pass: Pass, command: PlanCommand): CommandAnswer {
   }
   return refused(
     `cannot force or restart steps of the ${plan} plan; only the update plan supports this`,
-    sentences`To keep new steps from starting, pause the plan. To move a member, run \`${cliCommand('pod replace SLOT')}\`.`,
+    sentences`To keep new steps from starting, pause the plan. To move a member, run \`${cliCommand('member replace SLOT')}\`.`,
   );
 }
 

@@ -102,10 +102,10 @@ function restart(
     return already(`${slot} is being restarted, as requested by ${disruption.by}`, disruption.id);
   }
   if (paused !== null)
-    return refused(`${slot} is paused by ${paused.by}`, sentences`Use ${cliCommand('pod resume', slot)}.`);
+    return refused(`${slot} is paused by ${paused.by}`, sentences`Use ${cliCommand('member resume', slot)}.`);
   if (seat.storage === 'sandbox') {
     const why = 'its data is stored in the task sandbox and would be lost';
-    return refused(`cannot restart ${slot}: ${why}`, `Use pod replace ${slot}.`);
+    return refused(`cannot restart ${slot}: ${why}`, `Use member replace ${slot}.`);
   }
   if (taskEnd !== null && seat.lost === null) {
     return already(`the task of ${slot} has terminated (${taskEnd.state}) and will be relaunched`);
@@ -128,7 +128,7 @@ function pause(
   if (disruption?.kind === 'pause' && disruption.seat === seat.id) {
     return already(`${slot} is being paused, as requested by ${disruption.by}`, disruption.id);
   }
-  const message = sentences`pausing ${slot}: etcd stays stopped until you run ${cliCommand('pod resume', slot)}`;
+  const message = sentences`pausing ${slot}: etcd stays stopped until you run ${cliCommand('member resume', slot)}`;
   return (
     objectionTo(pass, membership, seat, command) ??
     startDisruption(pass, membership, { seat, command, message })
@@ -181,7 +181,7 @@ function startDisruption(
   openDisruption(pass, seat, {
     kind: command.verb === 'pause' ? 'pause' : 'restart',
     by: command.by,
-    reason: `pod ${command.verb}`,
+    reason: `member ${command.verb}`,
     forced: isForced,
   });
   const forced = isForced ? ', forced' : '';
@@ -247,7 +247,7 @@ function replace(
   return done(`replacing ${slot} immediately and discarding its data; ${safe}`);
 }
 
-/** A `pod replace` that is only repeated must not throw away what its own learner has received. */
+/** A `member replace` that is only repeated must not throw away what its own learner has received. */
 function replaceableLearnerOf(pass: Pass, membership: Membership, slot: string): DraftSeat | undefined {
   const learner = joiningLearnerOf(pass, membership);
   if (learner?.slot !== slot) return undefined;

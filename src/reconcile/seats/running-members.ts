@@ -72,7 +72,7 @@ function explainAbsence(pass: Pass, membership: Membership, seat: DraftSeat): vo
   const when = describeReplacementTime(pass, membership, seat, isReported);
   const message = isReplacementPaused(pass, seat.slot)
     ? `the member on ${seat.hostname} is unreachable, and is not replaced while the recovery plan is paused`
-    : sentences`unless the member on ${seat.hostname} comes back, it will be replaced ${when}. To skip the wait, run ${command('pod replace', seat.slot)}`;
+    : sentences`unless the member on ${seat.hostname} comes back, it will be replaced ${when}. To skip the wait, run ${command('member replace', seat.slot)}`;
   block(pass, 'member-away', seat.slot, message);
 }
 
@@ -298,7 +298,7 @@ function keepStopped(pass: Pass, membership: Membership | null, seat: DraftSeat)
     pass,
     'member-paused',
     seat.slot,
-    sentences`paused by ${by} at ${since}; to resume, run ${command('pod resume', seat.slot)}`,
+    sentences`paused by ${by} at ${since}; to resume, run ${command('member resume', seat.slot)}`,
   );
   if (isDown(pass, seat)) return;
   // Check the quorum again, because other members may have failed since the pause was requested.

@@ -51,7 +51,7 @@ export function handleCorruption(pass: Pass, membership: Membership | null, spac
     ({ id, lost }) => lost === null && (id in doubt.refused || !verdict.sound.has(id)),
   );
   if (unproven !== undefined) {
-    const remedy = sentences`If that does not change, run \`${command('pod replace', unproven.slot)}\``;
+    const remedy = sentences`If that does not change, run \`${command('member replace', unproven.slot)}\``;
     const message = `${describeCause(pass, doubt)}; a majority agrees, but ${unproven.slot} has not been shown to serve the same data`;
     block(pass, 'corrupt', null, sentences`${message}. ${remedy}`);
   } else if (doubt.alarms.length > 0) endAlarm(pass, membership, verdict);
@@ -133,7 +133,7 @@ function describeCause({ record }: Pass, { alarms: [alarm], refused }: Doubt): s
 function describeWait(pass: Pass, { trusted = '' }: Doubt, verdict: Verdict | null): Message {
   const slot = seatById(pass, trusted)?.slot;
   if (slot !== undefined)
-    return sentences`new members are filled from ${slot}. Replace each member that differs from it, first those that are down: \`${command('pod replace SLOT')}\``;
+    return sentences`new members are filled from ${slot}. Replace each member that differs from it, first those that are down: \`${command('member replace SLOT')}\``;
   const why =
     verdict?.objection == null
       ? ' until a majority of the voters report the same data hash'

@@ -40,7 +40,7 @@ export function adminRouterRoute({ url, login, tls }: DcosCluster, service: stri
       unreachable:
         'Check your network connection and the cluster’s address (dcos config show core.dcos_url).',
       untrusted: 'Trust the cluster’s CA with dcos config set core.ssl_verify <CA file>.',
-      401: 'Set ETCD_MESOS_API_TOKEN to the service’s API token, or use --token-file.',
+      401: 'Set ETCD_MESOS_API_TOKEN to the service’s API token, or use --config or --token-file.',
       403: `Set the package option service.api_token or service.api_token_secret, or run the command in the scheduler’s task:\n${IN_TASK}`,
     },
     proxyError: (status, method) => routerError(id, status, method),

@@ -94,7 +94,7 @@ describe('the status of a member', () => {
     kind: 'pause',
     slot: 'etcd-0',
     by: 'alice',
-    reason: 'pod pause',
+    reason: 'member pause',
     openedAtMs: 1,
     forced: false,
     step: 'about to begin',

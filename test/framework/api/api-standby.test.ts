@@ -139,7 +139,7 @@ describe('a standby', () => {
       'without the right token',
       'secret',
       401,
-      'Use --token-file, set the header "Authorization: Bearer <token>"',
+      'Use --config or --token-file, set the header "Authorization: Bearer <token>"',
     ],
   ])('returns the address of the leader with a rejected change: %s', async (_what, token, status, advice) => {
     const leader = new Hono<ApiEnvironment>();

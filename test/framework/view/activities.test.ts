@@ -15,8 +15,8 @@ const paused = { by: 'alice', atMs: 1 };
 
 describe('the activity log', () => {
   test.each([
-    ['planned', {}, 'the restart of etcd-0 is planned (pod restart, by alice)'],
-    ['forced', { forced: true }, 'the restart of etcd-0 is planned (pod restart, by alice, forced)'],
+    ['planned', {}, 'the restart of etcd-0 is planned (member restart, by alice)'],
+    ['forced', { forced: true }, 'the restart of etcd-0 is planned (member restart, by alice, forced)'],
   ])('reports who requested a restart that is %s', (_what, changes, text) => {
     expect(linesOf(rests, during(changes))).toEqual([`etcd-0: ${text}`]);
   });
@@ -33,7 +33,7 @@ describe('the activity log', () => {
   ])('reports the end of %s', (_what, changes, at, end) => {
     const before = { ...during(changes), seats: [seat(at)] };
     const lines = linesOf(before, { ...before, disruption: null });
-    expect(lines).toEqual([expect.stringContaining(` is ${end} (pod restart)`)]);
+    expect(lines).toEqual([expect.stringContaining(` is ${end} (member restart)`)]);
   });
 
   test.each([

@@ -81,11 +81,11 @@ test('a cluster that lacks a member is accepted after a minute', async () => {
 });
 
 test('an obstacle names the directory’s keys, and commands that reach this cluster', async () => {
-  const message = sentences`lower ${option('--mem')}, run ${command('pod replace', 'a b')}, or see ${command('backup list')}`;
+  const message = sentences`lower ${option('--mem')}, run ${command('member replace', 'a b')}, or see ${command('backup list')}`;
   await awaitCluster('degraded', [{ code: 'no-offer', slot: null, ...messageFields(message) }]);
 
   expect(printed).toEqual([
-    `waiting: lower "mem", run dcos etcd pod replace 'a b', or see etcd-mesos backup list --config 'my etcd'`,
+    `waiting: lower "mem", run dcos etcd member replace 'a b', or see etcd-mesos backup list --config 'my etcd'`,
   ]);
 });
 

@@ -69,7 +69,7 @@ export function commandOf(
   if (words === 'status' || words === 'plan show recovery') return null;
   if (words === 'plan resume recovery')
     return { kind: 'plan', plan: 'recovery', verb: 'continue', step: null, force, by };
-  if (words.startsWith('pod resume '))
+  if (words.startsWith('member resume '))
     return { kind: 'pod', verb: 'resume', slot: positionals[2] ?? '', force, by };
   if (words === 'tls rotate-ca') return { kind: 'tls', verb: 'rotate-ca', force, by };
   assert(words === 'recover', `the simulated operator does not know the command "${command}"`);

@@ -15,7 +15,7 @@ import { addOperationOptions, type OperationFlags, operate, type Result } from '
 
 const MEMBER = 'The member, such as etcd-0';
 
-/** Registers `etcd-mesos pod`. In DC/OS terms, each member is a pod instance. */
+/** The routes say `pod`, because in DC/OS' terms each member is a pod instance. */
 export function register(command: Command): void {
   addQueryOptions(command.command('list'))
     .description('List the names of the members')
