@@ -237,7 +237,14 @@ export const SUITES: readonly Suite[] = [
   // The local Mesos has no quotas.
   scenarios('production/quota', 'long', { mesos: 'posix' }),
   onMesos('real-mesos-posix', END_TO_END),
-  onMesos('real-mesos-linux', END_TO_END, { mesos: 'linux' }),
+  // Isolation changes what a task sees of files, users and processes, and what an agent leaves behind.
+  onMesos(
+    'real-mesos-linux',
+    ['e2e/{agent-files,cluster-owner,recovery,storage}', 'production/task-groups'],
+    {
+      mesos: 'linux',
+    },
+  ),
   onMesos('recovery-real-mesos', ['recovery/{disasters,old-epoch,policy,restoring,sources}']),
   onMesos('proxy-real-mesos', ['proxy/cluster/*'], { tools: ['strace'] }),
   onMesos('kubernetes-real-mesos', ['kubernetes/*'], { tools: ['kubernetes'] }),

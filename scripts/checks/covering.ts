@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { filesOf, ownerOf, SUITES, type Suite } from '../../test/suites.ts';
 import { type ProjectFile, projectRoot, readProject } from '../../test/tidy/project-files.ts';
@@ -20,10 +21,19 @@ export interface Covering {
 const FOUNDATIONS = ['package-lock.json', 'scripts/build.ts', 'test/scenario-etcd.ts', 'docker/etcd/go.mod'];
 const LONG_SUITES = SUITES.filter(({ tier }) => tier === 'long');
 
-/** Returns the files that differ from the commit, also those that are uncommitted or new. Throws if it is no commit. */
+/**
+ * Returns the files that differ from the commit in more than the project's version, also those that are uncommitted or
+ * new. Throws if it is no commit.
+ */
 export function changedSince(commit: string, root = projectRoot): readonly string[] {
   const git = (...args: readonly string[]): string =>
-    execFileSync('git', args, { cwd: root, encoding: 'utf8', stdio: 'pipe', timeout: 60_000 });
+    execFileSync('git', args, {
+      cwd: root,
+      encoding: 'utf8',
+      stdio: 'pipe',
+      timeout: 60_000,
+      maxBuffer: 2 ** 26,
+    });
 
   let hash: string;
   try {
@@ -32,9 +42,32 @@ export function changedSince(commit: string, root = projectRoot): readonly strin
     throw new Error(`--since: Git knows no commit '${commit}'`, { cause });
   }
 
-  const changed = git('diff', '--name-only', '--no-renames', '-z', hash);
-  const added = git('ls-files', '--others', '--exclude-standard', '-z');
-  return `${changed}${added}`.split('\0').filter((file) => file !== '');
+  const listed = (...args: readonly string[]): readonly string[] =>
+    git(...args)
+      .split('\0')
+      .slice(0, -1);
+  const before = (file: string): string => git('show', `${hash}:${file}`);
+  const now = (file: string): string => readFileSync(path.join(root, file), 'utf8');
+
+  const versions = { before: versionIn(before('package.json')), now: versionIn(now('package.json')) };
+  const candidates = listed('diff', '--name-only', '--diff-filter=M', `-G${versions.now}`, '-z', hash);
+  const renumbered = candidates.filter((file) => isRenumbered(before(file), now(file), versions));
+
+  const changed = listed('diff', '--name-only', '--no-renames', '-z', hash);
+  const added = listed('ls-files', '--others', '--exclude-standard', '-z');
+  return [...changed, ...added].filter((file) => !renumbered.includes(file));
+}
+
+const versionIn = (manifest: string): string => (JSON.parse(manifest) as { version: string }).version;
+
+/** Goes by lines, because a dependency may happen to have our former version. */
+function isRenumbered(before: string, now: string, versions: Record<'before' | 'now', string>): boolean {
+  const formerLines = before.split('\n');
+  const lines = now.split('\n');
+
+  const isSame = (former: string, at: number): boolean =>
+    lines[at] === former || lines[at] === former.replaceAll(versions.before, versions.now);
+  return lines.length === formerLines.length && formerLines.every(isSame);
 }
 
 /** Returns, by the name of each long suite that covers one of these files, what it has to run. */

@@ -65,12 +65,19 @@ test('the changes since a commit include what is renamed, uncommitted or new', (
   };
   git('init');
   for (const name of ['kept', 'edited', 'old name']) writeFileSync(join(root, name), name);
+  const release = (version: string, dependency: string): void => {
+    writeFileSync(join(root, 'package.json'), JSON.stringify({ version }));
+    writeFileSync(join(root, 'renumbered'), `ours ${version}\ntheirs 0.1.0\n`);
+    writeFileSync(join(root, 'updated'), `ours ${version}\ntheirs ${dependency}\n`);
+  };
+  release('0.1.0', '0.1.0');
   commit();
 
+  release('0.2.0', '0.1.1');
   renameSync(join(root, 'old name'), join(root, 'nöw'));
   commit();
   for (const name of ['edited', 'untracked']) writeFileSync(join(root, name), 'new text');
 
-  expect(changedSince('HEAD~1', root)).toEqual(['edited', 'nöw', 'old name', 'untracked']);
+  expect(changedSince('HEAD~1', root)).toEqual(['edited', 'nöw', 'old name', 'updated', 'untracked']);
   expect(() => changedSince('--all', root)).toThrow("Git knows no commit '--all'");
 });
