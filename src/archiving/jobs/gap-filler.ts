@@ -1,6 +1,7 @@
 import { backfill } from '../../backup/copy/backfill.ts';
 import type { CopierOptions, EpochCopier } from '../../backup/copy/epoch-copier.ts';
-import { type Cut, canRefill, findCut, rewind } from '../../backup/copy/rewind.ts';
+import { type Cut, canRefill, deletedBy, findCut, rewind } from '../../backup/copy/rewind.ts';
+import type { LackingRevisions } from '../../backup/copy/shortfall.ts';
 import { revisionOf } from '../../backup/log/full.ts';
 import { readRetention } from '../../backup/log/stored-retention.ts';
 import { retentionInForce } from '../../backup/upkeep/stored-rule.ts';
@@ -23,7 +24,7 @@ export class GapFiller {
   rewinding: Promise<unknown> = Promise.resolve();
   readonly #second: SecondLocation;
   #isDue = true;
-  #hasLacks = false;
+  #lacks: readonly LackingRevisions[] = [];
   /** The log's end when a gap was first found that can be filled. */
   #foundAt: bigint | null = null;
 
@@ -38,7 +39,7 @@ export class GapFiller {
 
   /** A rewind waits for a full backup, and one that has failed is tried again after the next. */
   noteFull(): void {
-    this.#isDue ||= this.#hasLacks;
+    this.#isDue ||= this.#lacks.length > 0;
   }
 
   /** Resolves with `true` if the copier has been stopped, and must be opened anew. */
@@ -46,15 +47,17 @@ export class GapFiller {
     const { first, shared } = this.#second;
     // What was fed may still be on its way to the first location, and a recovery may be reading either.
     const isAhead = round.current.revision > (first.numbers()?.archivedRevision ?? 0n);
-    if (!this.#isDue || isAhead || shared.passes.calm.aborted) return false;
+    const { calm } = shared.passes;
+    if (!this.#isDue || isAhead || calm.aborted) return false;
 
+    const within = AbortSignal.any([signal, calm]);
     let isStopped = false;
     try {
-      const cut = await this.#findCut(round, signal);
-      if (cut === null || !(await canRefill(round.options, cut, signal))) return false;
+      const cut = await this.#findCut(round, within);
+      if (cut === null || !(await canRefill(round.options, cut, within))) return false;
 
       isStopped = true;
-      await this.#rewind(round, cut, signal);
+      await this.#rewind(round, cut, within);
     } catch (error) {
       signal.throwIfAborted();
       this.#isDue = !isStopped;
@@ -67,13 +70,12 @@ export class GapFiller {
   }
 
   async #findCut({ options, current, askForFull }: FillRound, signal: AbortSignal): Promise<Cut | null> {
-    const { watch, shared } = this.#second;
+    const { shared } = this.#second;
     const kept = retentionInForce(options.policy ?? {}, await readRetention(options.to, signal));
     const sinceMs = shared.clock.wallMs() - (kept.isPeriodUnknown ? 0 : kept.keepMs);
 
     const lacks = await backfill(options, sinceMs, signal);
-    watch.noteLacks(lacks);
-    this.#hasLacks = lacks.length > 0;
+    this.#noteLacks(lacks);
 
     const newest = lacks.filter(({ epoch }) => epoch === current.epoch.document.epoch);
     const cut = await findCut(options, newest, signal);
@@ -97,7 +99,8 @@ export class GapFiller {
 
     // Until the next full backup, a location that refuses deletions is not asked again.
     this.#foundAt = cut.end + 1n;
-    const rewinding = rewind(options.to, cut, signal);
+    this.#noteLacks([...this.#lacks, ...deletedBy(cut)]);
+    const rewinding = rewind(options, cut, signal);
     this.rewinding = rewinding.catch(() => undefined);
     await rewinding;
 
@@ -106,5 +109,10 @@ export class GapFiller {
       `the log in ${options.to.store.place} is copied again from revision ${cut.revision + 1n} on`,
       'the first backup location has writes that it lacked',
     );
+  }
+
+  #noteLacks(lacks: readonly LackingRevisions[]): void {
+    this.#lacks = lacks;
+    this.#second.watch.noteLacks(lacks);
   }
 }

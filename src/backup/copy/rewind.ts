@@ -1,7 +1,10 @@
+import { withDeadline } from '../../base/deadline.ts';
+import { DAY_MS } from '../../base/duration.ts';
 import { laterOf } from '../backend/revision-key.ts';
+import { lossOfLack, withFound } from '../catalogue/losses.ts';
 import { changeCatalogue } from '../catalogue/stored-catalogue.ts';
 import { ArchiveError } from '../errors.ts';
-import type { Gap } from '../format/documents.ts';
+import type { Gap, SegmentHeader } from '../format/documents.ts';
 import { segmentKey } from '../format/object-keys.ts';
 import type { Archive, Epoch } from '../log/archive.ts';
 import { looseFrom, packFrom, packsFrom } from '../log/log-listing.ts';
@@ -9,7 +12,9 @@ import type { LogRun } from '../log/log-runs.ts';
 import { findBounds, segmentOf } from '../log/log-search.ts';
 import { headerOf, startOfLog } from '../log/log-segments.ts';
 import { type Ancestry, findAncestry, withoutAncestors } from '../restore/ancestry.ts';
+import { planRemovals } from '../upkeep/retention.ts';
 import { sharedEnds } from './backfill.ts';
+import type { CopierOptions } from './epoch-copier.ts';
 import { hasSameWrites, type Pair } from './epoch-relation.ts';
 import { LogEntries } from './log-entries.ts';
 import type { LackingRevisions } from './shortfall.ts';
@@ -26,6 +31,8 @@ export interface Cut {
   /** The first and the last segment that go. */
   readonly first: number;
   readonly last: number;
+  /** Of the last one. Another writer that has rewound the log uses the same numbers again. */
+  readonly lastHeader: SegmentHeader;
   /** The log's last revision afterwards. */
   readonly revision: bigint;
   /** Its last revision now. */
@@ -33,8 +40,18 @@ export interface Cut {
   readonly gap: LogRun;
 }
 
+interface LogObject {
+  readonly key: string;
+  readonly first: number;
+  readonly last: number;
+}
+
 /** The copy gets no new writes until it has caught up again. In a bucket, this is more than a day's log. */
 const SEGMENTS_MAX = 100_000;
+/** The original must keep what is deleted for this long, because a crash or an outage may delay the copying. */
+const KEPT_MS_MIN = DAY_MS;
+/** Less than a standby waits. So a process that was frozen does not act on what it has seen before. */
+const CHECK_MS_MAX = 30_000;
 /** A feed leaves these. The others say that something was wrong with the writes. */
 const FILLABLE: ReadonlySet<Gap['reason']> = new Set(['begin', 'compacted']);
 
@@ -73,20 +90,23 @@ async function cutBefore(
   // A pack goes as a whole.
   const first = Math.min(next, (await packFrom(to, epoch, next, signal))?.first ?? next);
   const header = await headerOf(to, epoch, first, signal);
-  if (header === null || bounds.last - first >= SEGMENTS_MAX) return null;
+  const lastHeader = await headerOf(to, epoch, bounds.last, signal);
+  if (header === null || lastHeader === null || bounds.last - first >= SEGMENTS_MAX) return null;
 
   const revision =
     first === bounds.first ? startOfLog(epoch).lastRevision : BigInt(header.previous.lastRevision);
   const gap = { after: BigInt(found.from) - 1n, last: BigInt(found.to) };
-  const cut = { original, copy, first, last: bounds.last, revision, end, gap };
+  const cut = { original, copy, first, last: bounds.last, lastHeader, revision, end, gap };
 
   const isCovered = (run: LogRun): boolean =>
     original.runs.some(({ after, last }) => after <= run.after && run.last <= last);
   return original.runs.some((run) => overlap(run, gap)) && runsBehind(cut).every(isCovered) ? cut : null;
 }
 
-/** Reads the original's log. It must have all that the cut deletes, a part of the gap, and the copy's history. */
-export async function canRefill(pair: Pair, cut: Cut, signal: AbortSignal): Promise<boolean> {
+/** Reads the original's log. It must have and keep all that the cut deletes, a part of the gap, and the copy's history. */
+export async function canRefill(pair: CopierOptions, cut: Cut, signal: AbortSignal): Promise<boolean> {
+  if (await isPrunedSoon(pair, cut, signal)) return false;
+
   const { original, copy, revision, end, gap } = cut;
   const deleted = runsBehind(cut);
   const entries = new LogEntries(pair.from, original.epoch, () => undefined);
@@ -112,33 +132,70 @@ export async function canRefill(pair: Pair, cut: Cut, signal: AbortSignal): Prom
   return false;
 }
 
+async function isPrunedSoon({ from, clock }: CopierOptions, cut: Cut, signal: AbortSignal): Promise<boolean> {
+  const { retained } = await planRemovals(from, {}, clock.wallMs() + KEPT_MS_MIN, signal);
+  const start = retained?.starts.get(cut.copy.epoch.document.epoch);
+  if (start === undefined) return true;
+
+  return start !== null && runsBehind(cut).some(({ after }) => after < BigInt(start.revision));
+}
+
+/** What the copy lacks from the rewind on, until it is written again. */
+export function deletedBy(cut: Cut): readonly LackingRevisions[] {
+  const { epoch } = cut.copy.epoch.document;
+
+  return runsBehind(cut).map(({ after, last }) => ({ epoch, from: after + 1n, to: last }));
+}
+
 /**
  * Deletes the newest object first, so that an interruption leaves a shorter log. Nothing may prune, pack or survey the copy
  * meanwhile. Rejects with an {@link ArchiveError} (`fenced`) if somebody else writes there.
  * @param signal does not cancel a deletion, which must not arrive after the next writer has begun
  */
-export async function rewind(to: Archive, cut: Cut, signal: AbortSignal): Promise<void> {
-  const { store } = to;
+export async function rewind({ to, clock }: CopierOptions, cut: Cut, signal: AbortSignal): Promise<void> {
   const { epoch } = cut.copy;
-  const number = epoch.document.epoch;
   const objects = await listObjects(to, epoch, cut, signal);
-  const fenced = new ArchiveError('fenced', `something else has changed the log in ${store.place}`);
-  if (objects.some(({ last }) => last > cut.last)) throw fenced;
+  const headers = new Map<number, SegmentHeader | null>();
+  for (const { last } of objects) headers.set(last, await headerOf(to, epoch, last, signal));
 
-  // The next survey enters the log again (rule F9).
+  // Last, because it vouches for the headers before it.
+  await assertEndsWith(to, epoch, { last: cut.last, header: cut.lastHeader }, signal);
+  if (objects.some(({ last }) => last > cut.last)) throw fenced(to);
+
+  // The next survey enters the log again (rule F9). If the original is lost before that, the loss is on record.
   await changeCatalogue(
     to,
-    (catalogue) => ({ ...catalogue, logs: catalogue.logs.filter((log) => log.epoch !== number) }),
+    (catalogue) => ({
+      ...catalogue,
+      logs: catalogue.logs.filter((log) => log.epoch !== epoch.document.epoch),
+      losses: withFound(catalogue.losses, deletedBy(cut).map(lossOfLack)),
+    }),
     signal,
   );
 
   for (const { key, last } of objects) {
-    if ((await store.head(segmentKey(number, last + 1), signal)) !== null) throw fenced;
+    const end = { last, header: headers.get(last) };
+    await withDeadline(clock, CHECK_MS_MAX, signal, (within) => assertEndsWith(to, epoch, end, within));
 
-    signal.throwIfAborted();
-    await store.remove(key, new AbortController().signal);
+    await to.store.remove(key, new AbortController().signal);
   }
 }
+
+async function assertEndsWith(
+  to: Archive,
+  epoch: Epoch,
+  { last, header }: { readonly last: number; readonly header: SegmentHeader | null | undefined },
+  signal: AbortSignal,
+): Promise<void> {
+  const found = await headerOf(to, epoch, last, signal);
+  const next = await to.store.head(segmentKey(epoch.document.epoch, last + 1), signal);
+
+  const isSame = found?.writer === header?.writer && found?.createdAtMs === header?.createdAtMs;
+  if (!isSame || next !== null) throw fenced(to);
+}
+
+const fenced = ({ store }: Archive): ArchiveError =>
+  new ArchiveError('fenced', `something else has changed the log in ${store.place}`);
 
 /** Newest first. A pack follows the loose segments that it holds. */
 async function listObjects(
@@ -146,7 +203,7 @@ async function listObjects(
   epoch: Epoch,
   cut: Cut,
   signal: AbortSignal,
-): Promise<readonly { readonly key: string; readonly first: number; readonly last: number }[]> {
+): Promise<readonly LogObject[]> {
   const loose = await Array.fromAsync(looseFrom(to, epoch, cut, signal), (sequence) => ({
     key: segmentKey(epoch.document.epoch, sequence),
     first: sequence,

@@ -5,7 +5,11 @@ import { beginCopiedEpoch, type CopierOptions } from '../../../src/backup/copy/e
 import { openCopy } from '../../../src/backup/copy/open-copy.ts';
 import { canRefill, findCut, rewind } from '../../../src/backup/copy/rewind.ts';
 import { segmentKey } from '../../../src/backup/format/object-keys.ts';
+import type { Archive, Epoch } from '../../../src/backup/log/archive.ts';
 import { LogWriter } from '../../../src/backup/log/log-writer.ts';
+import { findAncestry } from '../../../src/backup/restore/ancestry.ts';
+import { storeRule } from '../../../src/backup/upkeep/stored-rule.ts';
+import { DAY_MS, HOUR_MS } from '../../../src/base/duration.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { clock } from '../../wait.ts';
 import { packAll } from '../aged-archive.ts';
@@ -38,6 +42,15 @@ async function openPair() {
   return { first, second, original, to, options };
 }
 
+async function openFeed(archive: Archive, epoch: Epoch, generation: number): Promise<LogWriter> {
+  const limits = { segmentBytesMax: 1e6, segmentAgeMsMax: 1e6 };
+
+  return await LogWriter.open(
+    { archive, epoch, generation, writer: `copy-feed-${generation}`, clock, ...limits },
+    never,
+  );
+}
+
 async function feedPastGap(count: bigint, revisionsOf = sampleRevisions) {
   const pair = await openPair();
   const { original, to, options } = pair;
@@ -47,11 +60,7 @@ async function feedPastGap(count: bigint, revisionsOf = sampleRevisions) {
   await original.full();
 
   const epoch = await beginCopiedEpoch(to, original.epoch, never);
-  const limits = { segmentBytesMax: 1e6, segmentAgeMsMax: 1e6 };
-  const feed = await LogWriter.open(
-    { archive: to, epoch, generation: 9, writer: 'copy-feed', clock, ...limits },
-    never,
-  );
+  const feed = await openFeed(to, epoch, 9);
   await feed.writeGap({ reason: 'compacted', from: String(BASE + 6n), to: String(original.last) });
   for (const one of revisionsOf(original.last + 1n, original.last + count))
     await feed.write({ atMs: 1e6, leases: [], revisions: [one] });
@@ -71,7 +80,7 @@ test.for([
   expect(await backfill(options, 0, never)).toEqual([LACK]);
   const cut = (await findCut(options, [LACK], never)) ?? expect.unreachable();
   expect(await canRefill(options, cut, never)).toBe(true);
-  await rewind(to, cut, never);
+  await rewind(options, cut, never);
   await copyAll(options);
 
   expect(await backfill(options, 0, never)).toEqual([]);
@@ -108,14 +117,59 @@ test('no revision is deleted that is another write in the original', async () =>
 });
 
 test('nothing is deleted once another writer has added to the log', async () => {
-  const { original, second, to, feed, options } = await feedPastGap(4n);
+  const { original, second, feed, options } = await feedPastGap(4n);
   await original.write(4);
   const cut = (await findCut(options, [LACK], never)) ?? expect.unreachable();
   await feed.write({ atMs: 1e6, leases: [], revisions: sampleRevisions(BASE + 20n, BASE + 20n) });
   const before = new Map(second.objects);
 
-  await expect(rewind(to, cut, never)).rejects.toMatchObject({ code: 'fenced' });
+  await expect(rewind(options, cut, never)).rejects.toMatchObject({ code: 'fenced' });
   expect(second.objects).toEqual(before);
+});
+
+test.for(['before its first deletion', 'in a deletion'])(
+  'a rewind that has slept %s leaves the log of the next writer alone',
+  async (when) => {
+    const { original, second, to, options } = await feedPastGap(9n);
+    await original.write(9);
+    const cut = (await findCut(options, [LACK], never)) ?? expect.unreachable();
+
+    // The next writer's log is shorter by count, and ends with a revision that only the copy has.
+    const takeOver = async (): Promise<void> => {
+      await rewind(options, (await findCut(options, [LACK], never)) ?? expect.unreachable(), never);
+      await copyAll(options);
+      const feed = await openFeed(to, cut.copy.epoch, 20);
+      await feed.write({ atMs: 1e6, leases: [], revisions: sampleRevisions(BASE + 25n, BASE + 25n) });
+    };
+    const { remove } = second;
+    if (when !== 'in a deletion') await takeOver();
+    else
+      second.remove = async (key, signal) => {
+        await remove(key, signal);
+        if (!key.includes('/log/')) return;
+
+        second.remove = remove;
+        await takeOver();
+      };
+
+    await expect(rewind(options, cut, never)).rejects.toMatchObject({ code: 'fenced' });
+    expect((await findAncestry(to, 1, never)).runs).toEqual([{ after: BASE, last: BASE + 25n }]);
+  },
+);
+
+test('no revision is deleted that the original is about to prune', async () => {
+  const { original, options } = await feedPastGap(4n);
+  await original.write(4);
+  await original.full();
+  const cut = (await findCut(options, [LACK], never)) ?? expect.unreachable();
+  const nowMs = Number(original.last) * 1000;
+  const canRefillWith = async (keepMs: number): Promise<boolean> => {
+    await storeRule(original.archive, { keepMs, keepFulls: 1 }, never);
+    return await canRefill({ ...options, clock: { ...clock, wallMs: () => nowMs } }, cut, never);
+  };
+
+  expect(await canRefillWith(HOUR_MS)).toBe(false);
+  expect(await canRefillWith(2 * DAY_MS)).toBe(true);
 });
 
 test.for([

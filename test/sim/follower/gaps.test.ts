@@ -4,8 +4,9 @@ import { openArchive } from '../../../src/backup/log/archive.ts';
 import { ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
 import { assessFollower } from '../../../src/follower/follower-status.ts';
 import { never } from '../../backup/sample-log.ts';
+import { compact } from './etcd-events.ts';
 import { FollowerWorld } from './follower-world.ts';
-import { endOutages, FEED_MS, feedPastCompaction } from './outage-faults.ts';
+import { endOutages, endProcess, FEED_MS, feedPastCompaction } from './outage-faults.ts';
 
 /* Rule F12: the second location has what the first has, or says what it lacks. */
 
@@ -94,6 +95,33 @@ test('a follower that is killed while it rewinds the log goes on after its resta
   expect(await world.checks.hasLogged(copy, 1, missed)).toBe(true);
   expect([await world.checks.findLacking(world.archive), warnings()]).toEqual([[], []]);
 });
+
+test.for(['runs on', 'is restarted'])(
+  'if the first location is lost in a rewind, a follower that %s names what was deleted',
+  async (how) => {
+    const { world, writer, copy } = await startSite(4);
+    await feedPastCompaction(world, 'unreachable');
+    const fed = world.etcd.revision;
+    const { remove } = copy.storage;
+    copy.storage.remove = async (key, signal) => {
+      await remove(key, signal);
+      if (key.includes('/log/')) world.network.isolate(world.archive.host);
+    };
+    compact(world, fed);
+    await world.run(SETTLE_MS);
+    await world.run(SETTLE_MS, 5);
+
+    if (how === 'is restarted') {
+      await endProcess(world, writer, 'kill');
+      writer.start();
+      await world.run(SETTLE_MS, 5);
+    }
+
+    expect(await world.checks.hasLogged(copy, 1, fed - 1)).toBe(false);
+    const { damage } = writer.follower?.view().archive.copy?.lastSurvey ?? expect.unreachable();
+    expect(damage).toContainEqual(expect.stringContaining(` to ${fed} of epoch 1 cannot be restored`));
+  },
+);
 
 test('a gap that cannot be filled is named, also after a restart', async () => {
   const { world, writer, copy, warnings } = await startSite(4);
