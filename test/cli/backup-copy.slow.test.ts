@@ -1,4 +1,4 @@
-import { mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -42,11 +42,24 @@ test('backup copy encrypts an archive, keeps its key, changes it and removes it'
   expect((await copy(at('b'), at('c'), '--key-file', one)).stderr).toContain('--to-key-file');
 });
 
+test('backup copy makes an unencrypted copy only by choice, and keeps one up to date without', async () => {
+  const { at } = await setUp();
+  const refused = await copy(at('first'), at('copy'));
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringMatching(/--to-key-file.*--decrypt/s) });
+  expect(await readdir(at('copy'))).not.toContain('archive.json');
+
+  await mkdir(at('config'));
+  const options = { endpoints: 'http://127.0.0.1:1', archive: at('first'), 'archive-key-file': 'none' };
+  await writeFile(at('config/follower.json'), JSON.stringify(options));
+  expect((await copy(at('first'), at('copy'), '--config', at('config'))).code).toBe(0);
+  expect((await copy(at('first'), at('copy'))).code).toBe(0);
+});
+
 test('backup copy reports damage, and refuses to copy an archive to itself', async () => {
   const { at, history } = await setUp();
   const data = join(at('first'), fullDataKey(2, (await history.full()).name));
   await writeFile(data, (await readFile(data)).fill('?', 100, 104));
-  const { code, stdout } = await copy(at('first'), at('copy'), '--json');
+  const { code, stdout } = await copy(at('first'), at('copy'), '--decrypt', '--json');
   expect(JSON.parse(stdout)).toMatchObject({
     fullsCopied: 4,
     restorable: { revision: '133' },
@@ -60,7 +73,7 @@ test('backup copy reports damage, and refuses to copy an archive to itself', asy
 
 test('backup copy fails on an earlier copy that has been altered since, and its advice works', async () => {
   const { at, history, expected } = await setUp();
-  await copy(at('first'), at('copy'));
+  await copy(at('first'), at('copy'), '--decrypt');
   const [oldest] = await allFulls(history.archive, never);
   const key = fullDataKey(1, oldest?.name ?? '');
   await writeFile(join(at('copy'), key), (await readFile(join(at('copy'), key))).fill('?', 100, 104));
@@ -71,13 +84,13 @@ test('backup copy fails on an earlier copy that has been altered since, and its 
   expect(stdout).toContain('Copy the archive to an empty location');
   expect(stdout).not.toContain('can restore');
 
-  expect((await copy(at('first'), at('empty'))).code).toBe(0);
+  expect((await copy(at('first'), at('empty'), '--decrypt')).code).toBe(0);
   expect(await meaningOf(await openArchiveToRead({ archive: at('empty') }, never))).toEqual(expected);
 });
 
 test('backup copy writes nothing to a location whose sign of life changes', async () => {
   const { at, history, expected } = await setUp();
-  await copy(at('first'), at('second'));
+  await copy(at('first'), at('second'), '--decrypt');
   await history.full();
   const second = await openArchiveToChange({ archive: at('second') }, { readOnly: false }, never);
   const sign = async (atMs: number) => await putSign(second, { epoch: 2, atMs, hasEnded: false }, never);
@@ -117,8 +130,10 @@ test.skipIf(program === null)('backup copy uses each side’s own S3 credentials
     at('credentials'),
   ];
   const other = { ...own, AWS_ACCESS_KEY_ID: 'other', AWS_SECRET_ACCESS_KEY: 'other' };
-  expect((await runCli(['backup', 'copy', at('first'), 's3://bucket/a', ...to], other)).code).toBe(0);
-  const from = ['s3://bucket/a', at('back'), '--s3-endpoint', endpoint, '--s3-path-style'];
+  expect(
+    (await runCli(['backup', 'copy', at('first'), 's3://bucket/a', '--decrypt', ...to], other)).code,
+  ).toBe(0);
+  const from = ['s3://bucket/a', at('back'), '--decrypt', '--s3-endpoint', endpoint, '--s3-path-style'];
   expect((await runCli(['backup', 'copy', ...from], own)).code).toBe(0);
   expect(await meaningOf(await openArchiveToRead({ archive: at('back') }, never))).toEqual(expected);
 });

@@ -20,7 +20,11 @@ export function registerCopy(command: Command): void {
     .description('Copy an archive to another backup location, or bring an earlier copy up to date')
     .argument('<from>', `Directory or ${URL_EXAMPLES} of the archive`, location)
     .argument('<to>', `Directory or ${URL_EXAMPLES} of the copy`, location)
-    .addOption(new Option('--decrypt', 'Leave the copy unencrypted').conflicts('toKeyFile'))
+    .addOption(
+      new Option('--decrypt', 'Leave the copy unencrypted, whether or not the archive is').conflicts(
+        'toKeyFile',
+      ),
+    )
     .addHelpText(
       'after',
       '\nExit code: 1 if the archive or the copy is damaged, or if the copy can restore nothing.',
@@ -40,7 +44,7 @@ async function copy(from: string, to: string, flags: CopyFlags, command: Command
   };
   const target = { ...placeValuesOf(flags, 'to', inherited), archive: to, optionPrefix: '--to-' };
   const progress = progressOn(process.stderr, { isWanted: flags.json !== true });
-  const places = { from: { ...flags, archive: from }, to: target };
+  const places = { from: { ...flags, archive: from }, to: target, mayBePlain: flags.decrypt === true };
   const onWait = (reason: string): void => void process.stderr.write(`${reason}\n`);
   const report = await interruptible(
     async (signal) => await copyArchive(places, { onProgress: progress.step, onWait, signal }),

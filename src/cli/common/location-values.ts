@@ -82,6 +82,12 @@ export async function takeTwoLocations(command: Command, directory: string | und
   ];
 
   if (command.getOptionValue('decrypt')) command.setOptionValueWithSource('toKeyFile', undefined, 'default');
+
+  // The directory's choice holds for a copy too, but takes no key away.
+  const hasKey = (command.getOptionValue('keyFile') ?? command.getOptionValue('toKeyFile')) !== undefined;
+  if (!hasKey && stored?.declined.includes('archiveKeyFile'))
+    command.setOptionValueWithSource('decrypt', true, 'config');
+
   const target = { ...placeValuesOf(command.opts(), 'to'), archive: to };
   if (stored === null || (await ownPlacesAt(target, stored)).length > 0) return overrides;
 

@@ -86,14 +86,17 @@ export function etcdAccessOf(
 
 export async function readLocations(
   directory: string,
-): Promise<LocationOptions & Pick<SchedulerOptions, 'stateDir'>> {
+): Promise<LocationOptions & Pick<SchedulerOptions, 'stateDir' | 'declined'>> {
   return isFollowerDirectory(directory)
     ? await readStoredFollowOptions(directory)
     : (await readSetup(directory, [], { needsMaster: false })).options;
 }
 
 /** A follower needs an archive, so one whose file names none is told of it as this command was. */
-export async function readLocationsFor(directory: string, archive?: string): Promise<LocationOptions> {
+export async function readLocationsFor(
+  directory: string,
+  archive?: string,
+): Promise<LocationOptions & Pick<SchedulerOptions, 'declined'>> {
   const options = await readLocations(directory);
   return isFollowerDirectory(directory)
     ? { ...options, archive: options.archive ?? archive ?? null }

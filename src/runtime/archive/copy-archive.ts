@@ -24,6 +24,13 @@ export interface CopyReport extends CheckedCopy {
   readonly archiveId: string;
 }
 
+export interface CopyPlaces {
+  readonly from: ArchiveLocation;
+  readonly to: ArchiveLocation;
+  /** Whether the operator has chosen that a new copy may have no key (rule D1). */
+  readonly mayBePlain: boolean;
+}
+
 export interface CopyControl extends Required<Pick<CopierOptions, 'onProgress'>> {
   readonly onWait: (reason: string) => void;
   readonly signal: AbortSignal;
@@ -44,7 +51,7 @@ export function overlap(one: ArchiveLocation, other: ArchiveLocation): boolean {
  * `StartError`.
  */
 export async function copyArchive(
-  places: { readonly from: ArchiveLocation; readonly to: ArchiveLocation },
+  places: CopyPlaces,
   { onProgress, onWait, signal }: CopyControl,
 ): Promise<CopyReport> {
   const { keyFile, archive: place } = places.to;
@@ -58,6 +65,16 @@ export async function copyArchive(
   const key = await readArchiveKey('--to-key-file', keyFile);
   const ownerModels = [place, path.join(places.from.archive, ARCHIVE_KEY), path.dirname(place)];
   const store = await openArchiveStore(places.to, { readOnly: false, ownerModels }, signal);
+  if (key === null && !places.mayBePlain && (await store.head(ARCHIVE_KEY, signal)) === null) {
+    throw new ArchiveError(
+      'unchosen',
+      `the archive is not encrypted, so the new copy in ${place} needs a key of its own`,
+      {
+        hint: 'Create one with `openssl rand -hex 32`, and pass its file in --to-key-file. For a copy that any reader can open, pass --decrypt.',
+      },
+    );
+  }
+
   const keyHint = 'Pass the copy’s key in --to-key-file, or --decrypt if it has none.';
   const to = await openCopy(from, { store: sealedStore(store, key), keyHint }, signal);
   const clock = createSystemClock();

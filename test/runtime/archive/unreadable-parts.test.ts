@@ -83,7 +83,7 @@ const addFull = async (): Promise<Full> =>
   });
 const copyTo = (archive: string): Promise<CopyReport> =>
   copyArchive(
-    { from: { archive: root }, to: { archive } },
+    { from: { archive: root }, to: { archive }, mayBePlain: true },
     { onProgress: () => undefined, onWait: () => undefined, signal: never },
   );
 const plan = async (target: string): Promise<bigint> =>
