@@ -36,14 +36,16 @@ interface Sighting {
 export async function prepareKubectl(call: KubectlCall): Promise<string> {
   const { app, clock, warn } = call;
   const deadlineMs = clock.monotonicMs() + START_MS_MAX;
+  let shown: ShownApp | null = null;
 
   for (let round = 0; ; round += 1) {
     const looking = look(call);
     const sighting = await looking.catch((error: unknown) => (hasCode(error, 'no-task') ? null : looking));
     const { plane = null, state = 'unknown' } = sighting ?? {};
 
-    const isServing = state === 'with-node' || state === 'without-node';
-    const shown = mayAskMarathon(sighting) && !isServing ? await readControlPlane(call) : null;
+    // A slow or failed answer of Marathon does not mean that the start is over, so its last one stands.
+    if (state === 'with-node' || state === 'without-node') shown = null;
+    else if (mayAskMarathon(sighting)) shown = (await readControlPlane(call)) ?? shown;
 
     if (shown === null || clock.monotonicMs() >= deadlineMs || !isStarting(shown, sighting, clock)) {
       if (plane?.notice) warn(plane.notice);

@@ -60,6 +60,28 @@ test.skipIf(lacksKubectlSite)(
   },
 );
 
+test.skipIf(lacksKubectlSite)(
+  'dcos kubectl goes on waiting for a new control plane when Marathon stops answering',
+  async (context) => {
+    const { site, plane, notices } = await start(context);
+    const versionInfo = { lastConfigChangeAt: new Date().toISOString() };
+    site.apps.set('kubernetes', { tasks: [plane.task], versionInfo });
+
+    let refusalsLeft = 3;
+    let hasServed = false;
+    plane.read = () => {
+      refusalsLeft -= 1;
+      if (refusalsLeft === 1) site.marathon = 503;
+
+      hasServed = refusalsLeft < 0;
+      return hasServed ? listOf(nodeOf('a', 'True')) : { kind: 'Status', reason: 'ServiceUnavailable' };
+    };
+
+    expect(await notices()).toContain('waiting for the control plane');
+    expect(hasServed).toBe(true);
+  },
+);
+
 describe.skipIf(lacksKubectlSite)('dcos kubectl beside a dead node', () => {
   test('reports on the first node’s successor', async (context) => {
     const { site, plane, notices } = await start(context);
