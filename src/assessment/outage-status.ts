@@ -1,4 +1,4 @@
-import { command, type Message, option, optionName, readMessage, sentences } from '../base/message.ts';
+import { command, type Message, option, readMessage, sentences } from '../base/message.ts';
 import { quote } from '../base/shell-quote.ts';
 import type { PublishedView } from '../protocol/api/view.ts';
 import type { RecoveryOutlook } from '../protocol/recovery/outlook.ts';
@@ -10,6 +10,9 @@ import { type Step, stepFor } from './step.ts';
 /* Describes an outage for `status`, `recover` and the status page, and decides what the operator should do next. */
 
 type ShownMember = Pick<RecoveryOutlook['members'][number], 'slot' | 'hostname' | 'fate' | 'evidence'>;
+
+/** Names no option or command: an existing cluster ignores `--initial-snapshot`, and an uninstall asks no question. */
+const START_AGAIN = 'To start again, empty or from a snapshot file, see docs/recovery.md#if-nothing-is-left.';
 
 /** The members, followed by the voters without a seat. An operator treats those like unreachable hosts. */
 export function shownMembersOf({ members, seatless = [] }: RecoveryOutlook): readonly ShownMember[] {
@@ -141,9 +144,9 @@ function conditionOf(outlook: RecoveryOutlook): Message {
   return unreachable.length === 0 ? conditionOfData(outlook) : conditionOfHosts(unreachable);
 }
 
-function conditionOfData({ state, choices, members }: RecoveryOutlook): Message {
+function conditionOfData({ state, choices, members }: RecoveryOutlook): string {
   if (state === 'stuck' && choices.every(({ retry }) => retry === true))
-    return sentences`No source is usable. If you have a snapshot file, start a new cluster from it with ${optionName('--initial-snapshot')}. Run this only after you have repaired or brought back a disk or the archive.`;
+    return `No source is usable. ${START_AGAIN} Run this only after you have repaired or brought back a disk or the archive.`;
 
   const damaged = members.filter(({ isDamaged }) => isDamaged === true);
   if (damaged.length > 0 && 2 * damaged.length >= members.length)
@@ -169,7 +172,8 @@ function conditionOfHosts(unreachable: RecoveryOutlook['members']): string {
 
 function whyNoRecovery(outlook: RecoveryOutlook): Message {
   const { mayRecover, members } = outlook;
-  if (mayRecover) return 'There is nothing to recover from until a member’s host or the archive is back.';
+  if (mayRecover)
+    return `There is nothing to recover from until a member’s host or the archive is back. ${START_AGAIN}`;
   const orphans = members.flatMap(({ isOrphan, hostname }) => (isOrphan === true ? hostname : []));
   if (orphans.length > 0) {
     return (

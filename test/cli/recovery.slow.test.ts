@@ -215,6 +215,26 @@ describe('recover', () => {
       expect(stderr).toContain('may still be running on agent-1,');
     });
 
+    test('says that a confirmed host still accepts connections, and blames no other', async () => {
+      const frozen = members.map((one) =>
+        one.fate === 'silent' ? { ...one, isListening: true as const } : one,
+      );
+      const view = viewWith({ outlook: { ...OUTLOOK, members: frozen, mayRecover: false } });
+
+      const { code, stderr, commands } = await run('recover --host-off agent-1 --yes', '', view);
+      expect([code, commands]).toEqual([1, []]);
+      expect(stderr).toMatch(/does not count for agent-1,.*accept connections.*Switch it off/s);
+      expect((await run('recover --host-off agent-2 --yes', '', view)).stderr).not.toContain('Switch it off');
+    });
+
+    test('says that a confirmation lacks a survivor', async () => {
+      const silent = members.map((one) => ({ ...one, fate: 'silent' as const }));
+      const view = viewWith({ outlook: { ...OUTLOOK, members: silent, mayRecover: false } });
+
+      const { stderr } = await run('recover --host-off agent-1 --yes', '', view);
+      expect(stderr).toMatch(/does not count while no member is within reach.*Try again later/s);
+    });
+
     test('fills in no host', async () => {
       const { code, stdout, stderr, commands } = await run('recover --yes', '', witnessedIn(0));
       expect([code, commands]).toEqual([1, []]);

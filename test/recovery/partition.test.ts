@@ -65,10 +65,10 @@ test('hosts that are confirmed as off are recovered from before Mesos has notice
   const run: DeadHostsRun = JSON.parse(await runInNamespaces(context, 'dead-hosts-run.ts'));
   console.log(`seconds after the power failed: ${JSON.stringify(run.seconds)}`);
 
-  for (const refusal of [run.whileBlind, run.whileAnswering]) {
-    expect(refusal).toMatchObject({ code: 1, stderr: expect.stringContaining('no recovery can start yet') });
-    expect(refusal.apiStatus).toBe(409);
-  }
+  for (const refusal of [run.whileBlind, run.whileAnswering])
+    expect(refusal).toMatchObject({ code: 1, apiStatus: 409 });
+  expect(run.whileBlind.stderr).toContain('the scheduler itself may be cut off');
+  expect(run.whileAnswering.stderr).toContain('still accept connections');
 
   expect(run.confirmation).toMatchObject({
     code: 0,

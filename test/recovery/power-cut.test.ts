@@ -1,4 +1,4 @@
-import { globSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { copyFileSync, globSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Seat } from '../../src/protocol/record/seat.ts';
@@ -84,6 +84,35 @@ test('if the only member’s database is deleted, its log and a full backup brin
   const report = await trial.recovered(2);
   expect(report).toMatchObject({ by: null, result: { sourceSeat: seat.id, loss: { kind: 'complete' } } });
   expect((await keysOf(trial.record().seats[0] as Seat)).get(key)).toBe('50');
+});
+
+test('if the only member is torn and has no backup, the advice leads to a cluster with a snapshot’s keys', async (context) => {
+  const trial = await startRecoveryTrial(context, { agents: 1 });
+  trial.start('--cluster-size=1');
+  const [seat] = (await trial.settled('one member')).record.seats as [Seat];
+  const [key, snapshot] = [`${TRIAL_NAME}/saved`, join(trial.directory, 'etcd.db')];
+  await withClient(seat, (client, signal) => client.put(key, 'kept', signal));
+  await until('the database to have the write', PHASE_MS_MAX, () =>
+    readFileSync(databaseOf(trial, seat)).includes(key),
+  );
+
+  await trial.hosts.powerOff(seat);
+  copyFileSync(databaseOf(trial, seat), snapshot);
+  overwrite(databaseOf(trial, seat), 2 * PAGE_BYTES);
+  await trial.hosts.powerOn(seat);
+
+  await until('the member to be called damaged', PHASE_MS_MAX, async () => {
+    const { outlook } = (await trial.scheduler().view()).recovery;
+    return outlook?.members[0]?.isDamaged;
+  });
+  const { stdout, stderr } = await trial.cli('recover', '--yes');
+  expect(stdout + stderr).toContain('docs/recovery.md#if-nothing-is-left');
+
+  await trial.command('uninstall', '--destroy-data');
+  await trial.scheduler().stop();
+  trial.start('--cluster-size=1', '--initial-snapshot', snapshot);
+  const [successor] = (await trial.settled('the new cluster')).record.seats as [Seat];
+  expect((await keysOf(successor)).get(key)).toBe('kept');
 });
 
 test('the only member is recovered unasked from the archive, if its database and its log are torn', async (context) => {

@@ -57,6 +57,8 @@ const AUTHENTICATION =
   '--allow-no-authentication, which opens the cluster to everyone.';
 const GROWING =
   'The unreachable members may have been serving clients all this time, so the bound may grow until you confirm.';
+const NO_WITNESS =
+  '--host-off does not count while no member is within reach, because the scheduler itself may be cut off';
 
 export function register(command: Command): void {
   command.addOption(
@@ -80,12 +82,13 @@ async function recover(flags: Flags): Promise<void> {
   stream.write(renderOutlook(view.framework.name, outlook, paintFor(stream, process.env)));
   stream.write(renderNextStep(view, outlook));
   if (!outlook.mayRecover) {
+    assertNoneListens(outlook, flags);
     assertNoneLeftOut(outlook, flags);
     // Any other next step is something to do, such as resuming a member, and waiting would not replace it.
     const canOnlyLook = nextStepOf(view, outlook).command.startsWith('status --direct');
     throw new RecoveryCommandError(
       'nothing-to-recover',
-      sentences`no recovery can start yet: ${readMessage(outlook)}`,
+      sentences`no recovery can start yet: ${lacksWitness(outlook, flags) ? NO_WITNESS : readMessage(outlook)}`,
       {
         hint:
           outlook.state === 'waiting' && canOnlyLook
@@ -159,6 +162,21 @@ function confirmationIn(
   return outlook?.ifConfirmed?.hosts.every((host) => hostOff.includes(host))
     ? outlook.ifConfirmed
     : undefined;
+}
+
+function assertNoneListens({ members }: RecoveryOutlook, { hostOff = [] }: Flags): void {
+  const hosts = hostOff.filter((host) => members.some((one) => one.hostname === host && one.isListening));
+  if (hosts.length === 0) return;
+
+  const message = `--host-off does not count for ${printable(hosts.join(', '))}, where the member’s ports still accept connections`;
+  throw new RecoveryCommandError('host-may-run', message, {
+    hint: 'A host that is frozen or cut off can resume. Switch it off, then repeat the command.',
+  });
+}
+
+function lacksWitness({ members }: RecoveryOutlook, { hostOff = [] }: Flags): boolean {
+  const namesSilent = members.some(({ hostname, fate }) => fate === 'silent' && hostOff.includes(hostname));
+  return namesSilent && members.every(({ fate }) => fate !== 'present' && fate !== 'broken');
 }
 
 /** No command is offered for copying, because nothing but the operator's own knowledge says that these hosts are off. */
@@ -244,7 +262,7 @@ function choose({ choices, unread }: RecoveryOutlook, wanted: SourceChoice | und
   if (choices.length === 0) {
     const why = unread === undefined ? '' : `: ${printable(unread)}`;
     throw new RecoveryCommandError('no-source', `there is nothing to recover from at the moment${why}`, {
-      hint: 'Bring back a member’s host or the archive. See docs/recovery.md.',
+      hint: 'Bring back a member’s host or the archive. Otherwise see docs/recovery.md#if-nothing-is-left.',
     });
   }
   throw new RecoveryCommandError('no-source', `--source ${wanted} is not available`, {

@@ -67,6 +67,8 @@ export const outlookSchema = z.object({
       evidence: z.string(),
       /** Set if etcd responds, but neither its supervisor nor Mesos can stop it. */
       isOrphan: z.literal(true).optional(),
+      /** Set if the member is silent, but its ports accept connections. No confirmation of its host counts then. */
+      isListening: z.literal(true).optional(),
       /** Set if etcd exits because of the member's data. */
       isDamaged: z.literal(true).optional(),
       /** The member's address, if Mesos offers its disk at another one. */

@@ -27,7 +27,7 @@ import { PAUSED } from '../recovery/policy.ts';
 import { placeToRead } from '../recovery/read-place.ts';
 import { describePoint } from '../recovery/report-text.ts';
 import { noteApproval } from '../recovery/stops.ts';
-import { fatesForConfirmation } from '../recovery/witness.ts';
+import { acceptsConnections, fatesForConfirmation } from '../recovery/witness.ts';
 import { choicesOf } from '../recovery/write-loss.ts';
 import { tlsObstacle } from '../tls/archived-state.ts';
 
@@ -199,6 +199,8 @@ function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): 
     const off = members.filter(
       ({ seat, status, fate }) => status === null && (fate !== 'silent' || !isReportedAlive(pass, seat)),
     );
+    if (off.length === 0 && members.some((member) => acceptsConnections(pass, member)))
+      return refused(`the member’s ports on ${host} still accept connections`, 'Switch that host off first.');
     if (off.length === 0) {
       return refused(
         `the member on ${host} is still reported as running`,

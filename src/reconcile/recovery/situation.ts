@@ -11,7 +11,7 @@ import { listSlotsNotFound, type MemberFate } from './fates.ts';
 import { mayBeApproved } from './lost-quorum.ts';
 import { candidatesOf } from './new-seats.ts';
 import { rejectsData } from './waiting.ts';
-import { testimonyOf } from './witness.ts';
+import { acceptsConnections, testimonyOf } from './witness.ts';
 import { choicesOf, knownRevisionOf } from './write-loss.ts';
 
 /** `next` means that the recovery has moved to another step or attempt. */
@@ -82,6 +82,7 @@ export function publishSituation(
   const notFound = seatless.length > 0 ? [] : [...listSlotsNotFound(pass, fates)];
   const unread = describeUnread(placesOf(pass));
   const damaged = fates.filter(rejectsData).map(({ seat }) => seat);
+  const listening = fates.filter((member) => acceptsConnections(pass, member)).map(({ seat }) => seat);
   pass.outlook = {
     outage: outage.id,
     state,
@@ -101,6 +102,7 @@ export function publishSituation(
       hostname: seat.hostname,
       agentId: seat.agentId,
       ...(damaged.includes(seat) ? { isDamaged: true } : {}),
+      ...(listening.includes(seat) ? { isListening: true } : {}),
       ...(isElsewhere ? { oldAddress: seat.host } : {}),
       ...(fate === 'silent' && mayBeStarting(pass, seat) ? LAUNCHING : { fate, evidence }),
       ...(status === null && fate !== 'silent' && addresses.get(seat.id) === 'answers'

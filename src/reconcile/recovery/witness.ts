@@ -42,6 +42,12 @@ export function fatesForConfirmation(
   return isWitnessed ? testimony.fates : fates;
 }
 
+/** Whether a silent member's host shows that it is on. The kernel accepts connections even for a frozen process. */
+export function acceptsConnections(pass: Pass, { seat, fate }: MemberFate): boolean {
+  const address = pass.seen.recovery.addresses.get(seat.id);
+  return fate === 'silent' && (address === 'answers' || address === 'frozen' || address === 'listens');
+}
+
 /** A learner is no witness, because it may never have reached the others. */
 function leaderlessMsOf(pass: Pass, fates: readonly MemberFate[]): number | null {
   if (fates.some(({ seat, status }) => status?.probe?.leaderId != null && !isStuck(pass, seat))) return null;

@@ -89,7 +89,7 @@ describe('the advice in a crash loop', () => {
     const world = new FailingWorld({ size: 1, hasArchive: false }).failWith('fatal error: fault', ['etcd-0']);
     world.tornSlots.add('etcd-0');
 
-    expect(adviceAfter(world, 100_000)).toMatch(/No source is usable.*--initial-snapshot.*only after/);
+    expect(adviceAfter(world, 100_000)).toMatch(/No source is usable.*#if-nothing-is-left.*only after/);
   });
 });
 

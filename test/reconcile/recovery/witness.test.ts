@@ -51,6 +51,11 @@ test.for(['answers', 'frozen', 'listens'] as const)(
     world.step();
     expect(world.approve({ hostsOff: HOSTS }).outcome).toBe('refused');
     expect(world.last?.outlook?.ifConfirmed).toBeUndefined();
+
+    expect(world.approve({ hostsOff: ['host-3'] }).message).toMatch(/host-3 still accept connections/);
+    expect(world.last?.outlook?.members.filter(({ isListening }) => isListening)).toMatchObject([
+      { hostname: 'host-3' },
+    ]);
   },
 );
 
