@@ -19,6 +19,8 @@ export class CrashRun {
   readonly harmed = new Set<LocationName>();
   /** The last write that the status has called archived or copied. */
   reported = 0;
+  /** The second location has been told to give up the revisions before this one. */
+  secondKeptFrom = 0;
   /** Why a location need not take writes. */
   readonly #failures = new Map<LocationName, Failure>();
   readonly #rollBacks = new Map<LocationName, () => void>();
@@ -85,6 +87,16 @@ export class CrashRun {
 
     this.#failures.delete(location);
     this.steps.push(`mend ${location}`);
+  }
+
+  /** The follower keeps at least an hour, so an operator's command prunes beside it. */
+  async pruneLocation(sinceMs: number): Promise<void> {
+    const location = this.#random.pick(LOCATIONS);
+    if (!this.site.hasArchive(location)) return;
+
+    const keptFrom = await this.site.prune(location, sinceMs);
+    if (location === 'second') this.secondKeptFrom = Math.max(this.secondKeptFrom, keptFrom ?? 0);
+    this.steps.push(keptFrom === null ? `prune nothing in ${location}` : `prune ${location} to ${keptFrom}`);
   }
 
   async restartFollower(): Promise<void> {

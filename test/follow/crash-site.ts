@@ -14,6 +14,7 @@ import {
 import { join } from 'node:path';
 import { zstdDecompressSync } from 'node:zlib';
 import { expect, type TestContext } from 'vitest';
+import type { RemovalPlan } from '../../src/backup/upkeep/retention.ts';
 import { PROGRAM } from '../built-program.ts';
 import { blocksUnder } from '../manual/command-blocks.ts';
 import { skipUnless } from '../needs.ts';
@@ -135,6 +136,21 @@ export class CrashSite {
   empty(location: LocationName): void {
     const path = this.paths[location];
     for (const name of readdirSync(path)) rmSync(join(path, name), { recursive: true });
+  }
+
+  hasArchive(location: LocationName): boolean {
+    return existsSync(join(this.paths[location], 'archive.json'));
+  }
+
+  /** Returns the oldest revision that can still be restored, or `null` if no full backup was deleted. */
+  async prune(location: LocationName, sinceMs: number): Promise<number | null> {
+    const archive = this.paths[location];
+    const flags = { archive, keep: `${Math.floor((Date.now() - sinceMs) / 1000)}s`, 'keep-fulls': '1' };
+    const { fulls } = JSON.parse(await this.#trial.run('backup prune --yes --json', flags)) as RemovalPlan;
+    if (fulls.length === 0) return null;
+
+    const [oldest] = await this.#trial.listRanges({ archive });
+    return oldest?.from ?? expect.unreachable(`nothing is left in ${archive}`);
   }
 
   /** Returns the number of the last write that a place holds, or 0. Throws if a file vanishes meanwhile. */

@@ -12,6 +12,9 @@ import { startTrial, type Trial } from './trial.ts';
 /*
  * Rules F8, F9 and F11: after random failures, with a restart in each, and a crash, a restore has all that was saved, or
  * says where the rest is. It has all that was reported as archived, or the status names the loss.
+ *
+ * Nothing is packed here: only a bucket packs, and a second location needs nine minutes of writes for one pack.
+ * `sim/follower/crashes.test.ts` does that in virtual time.
  */
 
 const SEEDS = Array.from({ length: 6 * FUZZ_SCALE }, (_, index) => SEED + index);
@@ -68,17 +71,22 @@ test.for(SEEDS)('a restore has the most that was saved, with SEED=%i', async (se
   }
 });
 
-test.for(SEEDS)(
+test.concurrent.for(SEEDS)(
   'the second location alone restores what the first does, with SEED=%i',
   async (seed, context) => {
     const random = createChance(seed).stream('outages');
     const trial = await startTrial(context);
     const run = await startRun(context, trial, random);
+    const { follower } = run;
+
+    // Pruning may take what lies before this backup. A later limit would leave nothing to compare.
+    await trial.run('backup now', { scheduler: follower.url });
+    const keptSinceMs = Date.now();
 
     // The second location misses writes that etcd compacts, and may be back before the first is.
     run.harm('second', 'fill');
     await run.write();
-    await run.follower.awaitArchived(await trial.revision());
+    await follower.awaitArchived(await trial.revision());
     await trial.compact();
 
     for (let left = random.integer(1, 3); left > 0; left -= 1) {
@@ -87,31 +95,49 @@ test.for(SEEDS)(
       if (random.chance(0.3)) await run.restartFollower();
       await run.write();
       await run.awaitSomeProgress();
+      if (random.chance(0.4)) await run.pruneLocation(keptSinceMs);
     }
+
     for (const location of LOCATIONS) run.mend(location);
     await run.write();
-    await run.follower.awaitArchived(await trial.revision());
+    const revision = await trial.revision();
+    await follower.awaitArchived(revision);
+    if (random.chance(0.5)) await run.pruneLocation(keptSinceMs);
 
-    await until(`the locations to agree, after ${run.steps.join(', ')}`, WAIT_MS_MAX, async () => {
-      await expectCopiedOrNamed(run, trial);
+    const story = run.steps.join(', ');
+    await until(`the locations to agree, after ${story}`, WAIT_MS_MAX, async () => {
+      await expectCopiedOrNamed(run, trial, revision);
       return true;
     });
-    console.log(`SEED=${seed}: ${run.steps.join(', ')}`);
+    console.log(`SEED=${seed}: ${story}`);
   },
 );
 
 /** Rule F12 */
-async function expectCopiedOrNamed({ site, follower }: CrashRun, trial: Trial): Promise<void> {
+async function expectCopiedOrNamed(run: CrashRun, trial: Trial, head: number): Promise<void> {
+  const { site, follower } = run;
   const restorableIn = async (archive: string): Promise<readonly number[]> =>
     (await trial.listRanges({ archive })).flatMap(({ from, to }) => revisionsFrom(from, to));
-  const { archive } = await follower.awaitView('the status', () => true);
-  const damage = archive.copy?.lastSurvey?.damage.join('\n') ?? '';
+
+  // The status comes first, because each command below costs a process.
+  const { copy } = (await follower.awaitView('the status', () => true)).archive;
+  expect(copy, JSON.stringify(copy)).toMatchObject({ state: 'following', copiedRevision: String(head) });
+
+  const damage = copy?.lastSurvey?.damage.join('\n') ?? '';
   const named = [...damage.matchAll(/revisions? (\d+)(?: to (\d+))? of epoch/g)].flatMap(
     ([, from, to = from]) => revisionsFrom(Number(from), Number(to)),
   );
 
-  const wanted = (await restorableIn(site.paths.first)).filter((revision) => !named.includes(revision));
-  expect(await restorableIn(site.paths.second)).toEqual(expect.arrayContaining(wanted));
+  const inFirst = await restorableIn(site.paths.first);
+  const inSecond = await restorableIn(site.paths.second);
+  expect(inFirst).toContain(head);
+  expect(inSecond).toContain(head);
+
+  const lacking = inFirst.filter(
+    (revision) => revision >= run.secondKeptFrom && !inSecond.includes(revision),
+  );
+  const unnamed = lacking.filter((revision) => !named.includes(revision));
+  expect(unnamed, `the second location lacks ${unnamed.join()}, and the status says: ${damage}`).toEqual([]);
 
   // A listing reads no data.
   await trial.run('backup verify', { archive: site.paths.second });
