@@ -69,6 +69,8 @@ export interface SimArchiveOptions {
   readonly onSpoolGone: (host: string, bytes: Buffer) => void;
   readonly copy?: SimArchive | null;
   readonly isCopy?: boolean;
+  /** Makes it a bucket that takes full backups rarely and keeps more, so that its log gets long enough for a pack. */
+  readonly isPacked?: boolean | undefined;
 }
 
 export interface ArchiveObserver {
@@ -93,11 +95,12 @@ const FULL_MS_MAX = 2_000;
 /** The maximum time that a connection attempt takes to fail. */
 const TIMEOUT_MS_MAX = 5_000;
 const RETENTION = { keepFulls: 2, keepMs: 30_000 };
+export const PACKED_RETENTION = { ...RETENTION, keepFulls: 6 };
 
 export function createSimArchive(options: SimArchiveOptions): SimArchive {
-  const { clock, random, network, observer, copy = null } = options;
+  const { clock, random, network, observer, copy = null, isPacked = false } = options;
   const [address, place] = options.isCopy ? [COPY_HOST, 'the copy'] : [ARCHIVE_HOST, 'the archive'];
-  const grows = random.chance(0.5);
+  const grows = random.chance(0.5) && !isPacked;
   const isSpooled = random.chance(0.7);
   const limits = {
     segmentMs: grows ? 0 : 1_000,
@@ -106,10 +109,11 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
     waitingBytesMax: random.pick([500, 1_000_000]),
     proofMs: 20_000,
     authMs: 30_000,
-    logBytesPerFull: random.pick([4_000, 1_000_000]),
+    logBytesPerFull: isPacked ? null : random.pick([4_000, 1_000_000]),
     // Half of the runs read even a short backlog from a snapshot.
     backlogMin: grows ? 3 : 3_000,
   };
+  const retention = isPacked ? PACKED_RETENTION : RETENTION;
   const spoolBytesMax = random.pick([1_000, 1_000_000]);
   const spools = new Map<string, MemoryArchiveStore>();
   const bookmarks = new WeakMap<object, MemoryArchiveStore>();
@@ -264,7 +268,7 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
       limits,
       fullSchedule: scheduleOf('0 * * * *'),
       retain: async (archive, confirmedMs, signal) =>
-        void (await retain(archive, RETENTION, { clock: own, confirmedMs, signal })),
+        void (await retain(archive, retention, { clock: own, confirmedMs, signal })),
       verification: null,
       testRestore: testRestoreInMemory,
     }),

@@ -65,7 +65,7 @@ async function play(world: FollowerWorld, faults: readonly string[]): Promise<vo
 }
 
 /** Rule F12. A log that is being copied again is short for a moment, so a difference must last to count. */
-async function assertCopiedOrNamed(world: FollowerWorld): Promise<void> {
+export async function assertCopiedOrNamed(world: FollowerWorld): Promise<void> {
   const { etcd, archive, checks } = world;
 
   for (let waitedMs = 0; ; waitedMs += COMPARE_MS) {

@@ -6,7 +6,12 @@ import type { FollowerOptions } from '../../../src/follower/follower-ports.ts';
 import { createMemoryWorkDirectory } from '../../backup/memory-work-directory.ts';
 import { createNetwork, type Network } from '../network.ts';
 import { type Chance, createChance, type RandomStream } from '../prng.ts';
-import { type ArchiveObserver, createSimArchive, type SimArchive } from '../sim-archive.ts';
+import {
+  type ArchiveObserver,
+  createSimArchive,
+  type SimArchive,
+  type SimArchiveOptions,
+} from '../sim-archive.ts';
 import { createStory, type Story, type StoryOptions } from '../story.ts';
 import { createVirtualClock } from '../virtual-clock.ts';
 import { createFollowedClient } from './followed-client.ts';
@@ -19,6 +24,8 @@ export interface FollowerWorldOptions extends Partial<Omit<StoryOptions, 'monoto
   readonly members: number;
   readonly followers: number;
   readonly hasCopy: boolean;
+  /** Whether both locations are buckets whose logs get long enough for a pack. */
+  readonly isPacked?: boolean;
 }
 
 const POLL_MS = 500;
@@ -56,8 +63,9 @@ export class FollowerWorld {
     this.network.onChange(() => this.etcd.notify());
     this.checks = new HistoryChecks(this.etcd.histories);
 
-    const copy = options.hasCopy ? this.#createPlace({ isCopy: true }) : null;
-    this.archive = this.#createPlace({ isCopy: false, copy });
+    const { isPacked } = options;
+    const copy = options.hasCopy ? this.#createPlace({ isCopy: true, isPacked }) : null;
+    this.archive = this.#createPlace({ isCopy: false, isPacked, copy });
     this.followers = Array.from({ length: options.followers }, (_, at) => new FollowerProcess(this, at + 1));
   }
 
@@ -166,7 +174,7 @@ export class FollowerWorld {
     return `etcd is at ${this.etcd.revision}; ${texts.join('; ')}`;
   }
 
-  #createPlace(place: { readonly isCopy: boolean; readonly copy?: SimArchive | null }): SimArchive {
+  #createPlace(place: Pick<SimArchiveOptions, 'isCopy' | 'isPacked' | 'copy'>): SimArchive {
     const ignore = (): void => undefined;
     const written: ArchiveObserver['written'] = place.isCopy ? ignore : (_, key) => this.onWritten?.(key);
     const connect = (): never => {
