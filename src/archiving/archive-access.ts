@@ -2,6 +2,7 @@ import type { ArchiverLimits } from '../backup/archiver/archiver-limits.ts';
 import type { ArchiverSource } from '../backup/archiver/archiver-options.ts';
 import type { EndCheckAccess } from '../backup/archiver/end-check.ts';
 import type { SpoolStorage } from '../backup/archiver/spool.ts';
+import type { IndexRules } from '../backup/key-index/index-draft.ts';
 import type { Archive } from '../backup/log/archive.ts';
 import type { UpkeepPolicy } from '../backup/pass/upkeep-state.ts';
 import type { WorkDirectory } from '../backup/restore/work-directory.ts';
@@ -43,6 +44,8 @@ export interface PlaceAccess {
   readonly retain: ((archive: Archive, confirmedMs: number, signal: AbortSignal) => Promise<void>) | null;
   /** What the options say to keep. It is stored in the place, for every later pruning. */
   readonly policy?: AskedRetention;
+  /** Without it, an index is neither made nor pruned. With `null` it is only pruned. */
+  readonly indexRules?: IndexRules | null;
   /** Verifies a new full backup. */
   readonly testRestore: UpkeepPolicy['testRestore'];
   /** Lends a work directory with room for one file of this size, or rejects if the disk lacks it. */

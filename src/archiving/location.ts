@@ -4,6 +4,7 @@ import type { UpkeepPolicy } from '../backup/pass/upkeep-state.ts';
 import { paced } from '../backup/upkeep/pace.ts';
 import { PLACE_WORDS } from '../reconcile/places/sight.ts';
 import { FormatKeeper } from './format-keeper.ts';
+import { IndexKeeper } from './index-keeper.ts';
 import { Lag } from './lag.ts';
 import { LifeKeeper } from './life-keeper.ts';
 import type { Findings, Halt, SeenLocation } from './observation.ts';
@@ -14,13 +15,14 @@ import { fencedForWriter } from './takeover.ts';
 
 export const WAITING: Halt = { state: 'waiting', problem: null };
 
-/** What the jobs have reported of one location, and its chores: the survey, mending, the format and the signs of life. */
+/** What the jobs have reported of one location, and its chores: the survey, mending, the format, the index and the signs of life. */
 export abstract class Location implements KeptPlace {
   readonly shared: Shared;
   readonly place: Place;
   readonly watch: PlaceWatch;
   readonly life: LifeKeeper;
   readonly format: FormatKeeper;
+  readonly #index: IndexKeeper;
   /** Shown in place of the writer's state. It outlasts the pause, until there is a writer that works. */
   halted: Halt | null = null;
   /** Against the cluster, because a writer knows only what it has received. Each epoch gets a new one. */
@@ -35,6 +37,7 @@ export abstract class Location implements KeptPlace {
     this.watch = new PlaceWatch(this);
     this.life = new LifeKeeper(this);
     this.format = new FormatKeeper(this);
+    this.#index = new IndexKeeper(this);
   }
 
   abstract observe(): SeenLocation;
@@ -48,6 +51,7 @@ export abstract class Location implements KeptPlace {
     void this.watch.tick();
     this.#mendLoss();
     this.format.tick();
+    this.#index.tick();
   }
 
   findings(): Findings {

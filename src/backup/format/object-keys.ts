@@ -12,6 +12,7 @@ import { createHash } from 'node:crypto';
  *     epochs/<epoch>/fulls/<full>/data            the etcd snapshot, in format 2 compressed with zstd
  *     epochs/<epoch>/fulls/<full>/full.json       the backup's metadata, which marks the backup as complete
  *     epochs/<epoch>/fulls/<full>/thinned         empty; marks a backup that is kept without the log after it
+ *     index/<epoch>/<stretch>                     which revisions write which keys; only a shortcut for readers
  *     life.json                                   the writer's latest sign of life
  *     life.json-<period>                          in a bucket with versions, what life.json points to; so for raft and watch
  *     raft.json                                   how far a follower has seen etcd's Raft log come
@@ -37,6 +38,7 @@ export const WATCH_KEY = 'watch.json';
 export const CATALOGUE_PREFIX = 'catalogue/';
 const ENDS_PREFIX = 'ends/';
 export const EPOCHS_PREFIX = 'epochs/';
+export const INDEX_PREFIX = 'index/';
 export const REPORTS_PREFIX = 'recoveries/';
 export const RETENTION_PREFIX = 'retention/';
 
@@ -54,6 +56,7 @@ const BACKUP_FOLDERS: readonly string[] = [
   CATALOGUE_PREFIX,
   ENDS_PREFIX,
   EPOCHS_PREFIX,
+  INDEX_PREFIX,
   REPORTS_PREFIX,
   RETENTION_PREFIX,
 ];
@@ -72,6 +75,7 @@ const FOLDER_SEGMENTS = 1000;
 export const epochPrefix = (epoch: number): string => `${EPOCHS_PREFIX}${padded(epoch, EPOCH_DIGITS)}/`;
 export const epochKey = (epoch: number): string => `${epochPrefix(epoch)}epoch.json`;
 export const endMarkKey = (epoch: number): string => `${ENDS_PREFIX}${padded(epoch, EPOCH_DIGITS)}.json`;
+export const indexPrefix = (epoch: number): string => `${INDEX_PREFIX}${padded(epoch, EPOCH_DIGITS)}/`;
 export const logPrefix = (epoch: number): string => `${epochPrefix(epoch)}log/`;
 export const fullsPrefix = (epoch: number): string => `${epochPrefix(epoch)}fulls/`;
 export const fullDataKey = (epoch: number, full: string): string => `${fullsPrefix(epoch)}${full}/data`;
@@ -143,7 +147,7 @@ export function packOf(key: string): Pack | null {
 
 /** Returns the epoch number in an object key, or `null` if the object is not part of an epoch. */
 export function epochWithin(key: string): number | null {
-  const match = /^epochs\/(\d{8})\//.exec(key);
+  const match = /^(?:epochs|index)\/(\d{8})\//.exec(key);
   return match?.[1] === undefined ? null : Number(match[1]);
 }
 

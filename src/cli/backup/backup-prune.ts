@@ -1,13 +1,14 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { describePeriod } from '../../assessment/retention-status.ts';
 import { forgetLosses } from '../../backup/catalogue/listing.ts';
+import { pruneIndex } from '../../backup/key-index/indexer.ts';
 import { changeRetention, type Retention, readRetention } from '../../backup/log/stored-retention.ts';
 import { timeText } from '../../backup/restore/restore-target.ts';
 import { planRemovals, type RemovalPlan, removePlanned } from '../../backup/upkeep/retention.ts';
 import { longestOf, type RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
 import { type RetentionInForce, retentionInForce } from '../../backup/upkeep/stored-rule.ts';
 import { formatDuration, HOUR_MS, parseDurationMs } from '../../base/duration.ts';
-import { hasCode } from '../../base/errors.ts';
+import { describeError, hasCode } from '../../base/errors.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { ConfiguredRetention } from '../../install/setup/command-defaults.ts';
 import { DEFAULT_KEEP } from '../../protocol/options/archive-options.ts';
@@ -22,7 +23,7 @@ import {
   thinningKind,
 } from '../../protocol/options/thinning.ts';
 import { integerParser, parserOf } from '../common/option-values.ts';
-import { prettyJson } from '../common/output.ts';
+import { prettyJson, printNote } from '../common/output.ts';
 import { textOf } from '../common/text-layout.ts';
 import { type ArchiveFlags, addArchiveOptions } from './archive-flags.ts';
 import { progressOn } from './progress.ts';
@@ -129,6 +130,9 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
       progress.end(),
     );
     if (!isStored) await store();
+    await pruneIndex(archive, never).catch((error: unknown) =>
+      printNote(`the index still names keys of the deleted log: ${describeError(error)}`),
+    );
     if (flags.forgetMissing) await forgetLosses(archive, never);
   }
   if (isJson) process.stdout.write(`${prettyJson({ ...plan, retained: undefined, removedObjects })}\n`);

@@ -20,6 +20,7 @@ export interface LogFlags extends HistoryFlags {
   readonly to: string;
   readonly summary?: true;
   readonly edits?: true;
+  readonly limit?: number;
 }
 export interface DiffFlags extends HistoryFlags {
   readonly all?: true;

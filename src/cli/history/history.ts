@@ -6,7 +6,7 @@ import { bytesOfArgument } from '../../runtime/machine/argument-bytes.ts';
 import type { GivenScope } from '../../undo/history/history.ts';
 import { isNamespaced, type ObjectName, parseObjectName } from '../../undo/kubernetes/names.ts';
 import { addArchiveOptions, MOMENT, parseEpoch, parseMoment, WORK_DIR } from '../backup/archive-flags.ts';
-import { parseNonEmpty, parsePath, parserOf } from '../common/option-values.ts';
+import { integerParser, parseNonEmpty, parsePath, parserOf } from '../common/option-values.ts';
 import { forReader } from '../common/reader.ts';
 import { addConnectionOptions } from '../common/scheduler-flags.ts';
 import { addFollowerExample } from '../help/follower-examples.ts';
@@ -25,6 +25,8 @@ import {
 } from './history-flags.ts';
 
 const VALUES = 'Show the values too. They may be secrets';
+/** The newest changes are kept in memory. */
+const LIMIT_MAX = 10_000;
 
 /** Registers `backup log`, `get`, `diff` and `undo`. */
 export function registerHistory(backup: Command): void {
@@ -45,6 +47,11 @@ export function registerHistory(backup: Command): void {
         '--edits',
         'List only what people and deployment tools have done to Kubernetes objects, with the program and the fields',
       ).conflicts('summary'),
+    )
+    .addOption(
+      new Option('--limit <count>', 'List only this many of the newest changes or edits')
+        .argParser(integerParser(1, LIMIT_MAX))
+        .conflicts('summary'),
     )
     .addOption(new Option('--values', VALUES).conflicts('summary'))
     .addOption(decryptionOption())

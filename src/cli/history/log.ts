@@ -1,13 +1,15 @@
 import type { WriteTime } from '../../backup/format/write-time.ts';
+import { type Ancestry, timeOfRevision } from '../../backup/restore/ancestry.ts';
 import {
   describeEarlierEpoch,
   describeFreshStart,
   findFreshStart,
 } from '../../backup/restore/earlier-epochs.ts';
-import { parseTarget, writeTimeText } from '../../backup/restore/restore-target.ts';
+import { parseTarget, timeText, writeTimeText } from '../../backup/restore/restore-target.ts';
 import { bytesText } from '../../base/printable-text.ts';
 import { readingOf, withHistory } from '../../runtime/history/history.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { wasAbsent } from '../../undo/history/absent-keys.ts';
 import {
   type HistoryItem,
   historyOf,
@@ -16,11 +18,12 @@ import {
   type Reading,
 } from '../../undo/history/changes.ts';
 import { beginsEarlier, earlierPeriods } from '../../undo/history/earlier-periods.ts';
-import { findScope, type GivenScope, type History } from '../../undo/history/history.ts';
+import { type FoundScope, findScope, type GivenScope, type History } from '../../undo/history/history.ts';
+import { newestIn, oneByOne } from '../../undo/history/newest-items.ts';
 import type { LoggedEdit } from '../../undo/summary/edit-log.ts';
-import { type EditMeans, readEdits } from '../../undo/summary/read-edits.ts';
+import { type EditMeans, isQuick, readEdits, withOptionalFiles } from '../../undo/summary/read-edits.ts';
+import { progressOn } from '../backup/progress.ts';
 import { readBackups } from '../backup/read-backups.ts';
-import { printNote } from '../common/output.ts';
 import { DECRYPTION_ADVICE, readDecryption } from './decryption-flag.ts';
 import { editJson, editLine } from './edit-text.ts';
 import type { LogFlags } from './history-flags.ts';
@@ -28,6 +31,7 @@ import { breakJson, breakText } from './history-text.ts';
 import { summaryOf } from './log-summary.ts';
 import {
   bytesField,
+  controlOf,
   jsonArray,
   momentsOf,
   printAll,
@@ -47,18 +51,34 @@ interface FreshStart {
 type Item = HistoryItem | LoggedEdit | FreshStart;
 type PeriodReader = (period: Period) => AsyncGenerator<HistoryItem | LoggedEdit>;
 
+interface Listing {
+  readonly reading: Reading;
+  readonly given: GivenScope;
+  readonly flags: LogFlags;
+  readonly means: EditMeans;
+}
+
+/** How many changes or edits have been listed. */
+interface Tally {
+  count: number;
+}
+
+/** What `--limit` reads first. Each read of edits begins with a full backup, so those should be few. */
+const FIRST_REVISIONS = { changes: 4096n, edits: 500_000n } as const;
+
 /** Runs `etcd-mesos backup log`. Its temporary files have no name, so a signal may simply end it. */
 export async function printLog(given: GivenScope, flags: LogFlags): Promise<void> {
   const { signal } = new AbortController();
   const wish = { moments: momentsOf([flags.to, flags.from], flags) };
 
-  const control = { workDir: flags.workDir, onProgress: (): void => {}, onNote: printNote, signal };
+  const progress = progressOn(process.stderr, { isWanted: process.stderr.isTTY === true });
+  const control = controlOf(flags, progress, signal);
   const decryption = await readDecryption(flags);
 
   await readBackups(flags, wish, signal, (backups) => {
     const withFiles = <T>(use: (history: History) => Promise<T>): Promise<T> =>
-      withHistory(backups, control, use);
-    return printPeriod(readingOf(backups, signal), given, flags, { withFiles, decryption });
+      withHistory(backups, control, use).finally(progress.end);
+    return printPeriod(readingOf(backups, control), given, flags, { withFiles, decryption });
   });
 }
 
@@ -79,49 +99,104 @@ async function printPeriod(
   if (flags.summary === true) {
     const found = await findScope(given, reading, { ancestry, revision: last, needsPrefixes: true });
     const items = historyOf(period, found.selection, reading);
-    await printAll(summaryOf(items, { ...reading, ...found, period, flags, means }));
+    await printAll(summaryOf(items, { ...reading, ...found, period, flags, means }), () =>
+      reading.onLogProgress?.(null),
+    );
   } else {
     const earlier = flags.epoch === undefined ? await earlierPeriods(period, from, nowMs, reading) : [];
-    const print = async (itemsIn: PeriodReader): Promise<void> => {
-      const items = itemsOf([...earlier, period], itemsIn);
-      await printAll(flags.json === true ? jsonArray(jsonOf(items, flags)) : linesOf(items, reading, flags));
-    };
-
-    if (flags.edits === true)
-      await means.withFiles((history) => print((each) => editsIn(each, given, history, means)));
-    else await print((each) => changesIn(each, given, reading));
+    await printList(earlier, period, { reading, given, flags, means });
   }
   await remarkOnEnd(reading, { ancestry, revision: last });
 
   const hint = beginsEarlier(from, ancestry) ? await describeEarlierEpoch(archive, ancestry, signal) : null;
   if (hint !== null) remark(hint);
+  else if (from?.kind === 'time') await remarkOnStart(reading, period, from.atMs);
 }
 
-async function* changesIn(period: Period, given: GivenScope, reading: Reading): AsyncGenerator<HistoryItem> {
-  const { ancestry, last: revision } = period;
-  const { selection } = await findScope(given, reading, { ancestry, revision, needsPrefixes: false });
-  yield* historyOf(period, selection, reading);
-}
-
-async function* editsIn(
-  period: Period,
-  given: GivenScope,
-  history: History,
-  means: EditMeans,
-): ReturnType<PeriodReader> {
-  const { ancestry, last: revision } = period;
-  const found = await findScope(given, history, { ancestry, revision, needsPrefixes: true });
+/** Prints the changes or the edits. */
+async function printList(earlier: readonly Period[], period: Period, listing: Listing): Promise<void> {
+  const { reading, given, flags, means } = listing;
   const { decryption } = means;
+  const scopeIn = rememberScopes(listing);
+  const seen = { count: 0, hasEncrypted: false };
 
-  let hasEncrypted = false;
-  const onEncrypted = (): void => {
-    hasEncrypted = true;
+  const print = async (itemsIn: PeriodReader): Promise<void> => {
+    const read = (periods: readonly Period[]): AsyncGenerator<Item> => itemsOf(periods, itemsIn);
+    const { limit } = flags;
+    const firstRevisions = flags.edits === true ? FIRST_REVISIONS.edits : FIRST_REVISIONS.changes;
+    const counts = ({ kind }: Item): boolean => kind === 'changes' || kind === 'edit';
+
+    const periods = [...earlier, period];
+    const items =
+      limit === undefined ? read(periods) : newestIn(periods, { limit, firstRevisions, counts, read });
+    const parts = flags.json === true ? jsonArray(jsonOf(items, flags, seen)) : linesOf(items, listing, seen);
+    await printAll(parts, () => reading.onLogProgress?.(null));
   };
-  yield* readEdits(period, { ...found, history, decryption, readsBackup: true, onEncrypted });
+  const changesIn: PeriodReader = async function* (each) {
+    const items = historyOf(each, (await scopeIn(each)).selection, reading);
+    yield* flags.limit === undefined ? items : oneByOne(items);
+  };
+  const editsIn = (history: History): PeriodReader =>
+    async function* (each) {
+      const onEncrypted = (): void => {
+        seen.hasEncrypted = true;
+      };
+      yield* readEdits(each, {
+        ...(await scopeIn(each)),
+        history,
+        decryption,
+        readsBackup: true,
+        onEncrypted,
+      });
+    };
 
-  if (!hasEncrypted) return;
+  if (flags.edits === true) await means.withFiles((history) => print(editsIn(history)));
+  else await print(changesIn);
+
   const advice = decryption === null ? DECRYPTION_ADVICE : `${decryption.file} lacks their keys.`;
-  remark(`Some objects are encrypted, so edits may be missing. ${advice}`);
+  if (seen.hasEncrypted) remark(`Some objects are encrypted, so edits may be missing. ${advice}`);
+
+  const isNamed = given.kind === 'key' || given.kind === 'object';
+  if (isNamed && seen.count === 0 && earlier.length === 0 && isQuick(period, period.last))
+    await remarkOnName(period, await scopeIn(period), means);
+}
+
+/** `--limit` reads several ends of one period. */
+function rememberScopes({ reading, given, flags }: Listing): (period: Period) => Promise<FoundScope> {
+  const scopes = new Map<Ancestry, FoundScope>();
+
+  return async ({ ancestry, last: revision }) => {
+    const needsPrefixes = flags.edits === true;
+    const found =
+      scopes.get(ancestry) ?? (await findScope(given, reading, { ancestry, revision, needsPrefixes }));
+    scopes.set(ancestry, found);
+    return found;
+  };
+}
+
+async function remarkOnName(
+  period: Period,
+  { scope, selection }: FoundScope,
+  means: EditMeans,
+): Promise<void> {
+  const isAbsent = await withOptionalFiles(means, (history) => wasAbsent(period, selection, history));
+  if (isAbsent === true) remark(`The archive has no such ${scope.kind} in this period. Check the name.`);
+}
+
+async function remarkOnStart(
+  { archive, signal }: Reading,
+  { ancestry, after }: Period,
+  fromMs: number,
+): Promise<void> {
+  const [run] = ancestry.runs;
+  if (run === undefined || after > run.after) return;
+
+  const first = await timeOfRevision(archive, ancestry, run.after + 1n, signal);
+  const starts = [first?.atMs ?? [], ancestry.fulls.map(({ document }) => document.finishedAtMs)].flat();
+  if (first !== null && starts.every((atMs) => atMs > fromMs))
+    remark(
+      `The archive does not reach back to ${timeText(fromMs)}. Its first change is of ${timeText(first.atMs)}.`,
+    );
 }
 
 async function* itemsOf(periods: readonly Period[], itemsIn: PeriodReader): AsyncGenerator<Item> {
@@ -140,9 +215,14 @@ async function* itemsOf(periods: readonly Period[], itemsIn: PeriodReader): Asyn
   }
 }
 
-async function* jsonOf(items: AsyncIterable<Item>, { values }: LogFlags): AsyncGenerator<object> {
+async function* jsonOf(
+  items: AsyncIterable<Item>,
+  { values }: LogFlags,
+  listed: Tally,
+): AsyncGenerator<object> {
   for await (const item of items) {
     if (item.kind === 'edit') {
+      listed.count += 1;
       yield editJson(item, values === true);
       continue;
     }
@@ -151,6 +231,7 @@ async function* jsonOf(items: AsyncIterable<Item>, { values }: LogFlags): AsyncG
       continue;
     }
     for (const { change, key, value } of item.events) {
+      listed.count += 1;
       const shown = values === true && change !== 'deleted' ? bytesField('value', value) : {};
       yield {
         kind: change,
@@ -166,10 +247,9 @@ async function* jsonOf(items: AsyncIterable<Item>, { values }: LogFlags): AsyncG
 
 async function* linesOf(
   items: AsyncIterable<Item>,
-  { archive }: Reading,
-  { values, edits }: LogFlags,
+  { reading: { archive }, flags: { values, edits } }: Listing,
+  listed: Tally,
 ): AsyncGenerator<string> {
-  let isEmpty = true;
   /** Formatting a time is slow, and many revisions can share one. */
   let time: WriteTime & { readonly text: string } = { atMs: Number.NaN, text: '' };
   for await (const item of items) {
@@ -178,7 +258,7 @@ async function* linesOf(
       continue;
     }
     if (item.kind === 'edit') {
-      isEmpty = false;
+      listed.count += 1;
       yield editLine(item, values === true);
       continue;
     }
@@ -187,7 +267,7 @@ async function* linesOf(
       continue;
     }
     for (const { change, key, value } of item.events) {
-      isEmpty = false;
+      listed.count += 1;
       const { atMs, earliestMs } = item;
       if (atMs !== time.atMs || earliestMs !== time.earliestMs)
         time = { atMs, earliestMs, text: writeTimeText(item) };
@@ -196,5 +276,6 @@ async function* linesOf(
       yield `${lead}  ${change}  ${bytesText(key)}${shown}\n`;
     }
   }
-  if (isEmpty) yield `The archive has no ${edits ? 'edits' : 'changes'} of these keys in this period.\n`;
+  if (listed.count === 0)
+    yield `The archive has no ${edits ? 'edits' : 'changes'} of these keys in this period.\n`;
 }

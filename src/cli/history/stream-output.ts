@@ -7,27 +7,32 @@ import { parseTarget } from '../../backup/restore/restore-target.ts';
 import { describeAmbiguities } from '../../backup/restore/revision-candidates.ts';
 import { NO_HASH_NOTE } from '../../backup/restore/snapshot-check.ts';
 import { printableJson } from '../../base/printable-text.ts';
-import { withHistory } from '../../runtime/history/history.ts';
+import { type HistoryControl, withHistory } from '../../runtime/history/history.ts';
 import { type SnapshotRequest, withSnapshot } from '../../runtime/history/snapshot.ts';
 import { interruptible } from '../../runtime/restore/interruptible.ts';
 import type { History } from '../../undo/history/history.ts';
 import type { PastKeys } from '../../undo/history/keys-at.ts';
 import type { Snapshot } from '../../undo/history/snapshot.ts';
-import { progressOn } from '../backup/progress.ts';
+import { type Progress, progressOn } from '../backup/progress.ts';
 import { readBackups } from '../backup/read-backups.ts';
 import { printNote } from '../common/output.ts';
 import { paragraph, textOf } from '../common/text-layout.ts';
 import type { HistoryFlags } from './history-flags.ts';
 import { pointText } from './history-text.ts';
+import { logProgressOn } from './log-progress.ts';
 
 const CHUNK_BYTES = 64 * 1024;
 
 /** Prints output of any length in bounded memory. Stops early if nobody reads it any more. */
-export async function printAll(parts: AsyncIterable<string | Uint8Array>): Promise<void> {
+export async function printAll(
+  parts: AsyncIterable<string | Uint8Array>,
+  beforeWrite?: () => void,
+): Promise<void> {
   let [chunk, sizeBytes]: [Uint8Array[], number] = [[], 0];
   const flush = async (): Promise<boolean> => {
     const bytes = Buffer.concat(chunk);
     [chunk, sizeBytes] = [[], 0];
+    beforeWrite?.();
     return await new Promise((resolve) => process.stdout.write(bytes, (error) => resolve(error == null)));
   };
   try {
@@ -88,7 +93,21 @@ export function momentsOf(
   return texts.filter((text) => text !== undefined).map((text) => ({ target: parseTarget(text), epoch }));
 }
 
-/** Opens the backups. On a terminal, shows progress while a full backup is read. */
+export function controlOf(
+  { workDir }: HistoryFlags,
+  progress: Progress,
+  signal: AbortSignal,
+): HistoryControl {
+  return {
+    workDir,
+    onProgress: progress.step,
+    onLogProgress: logProgressOn(progress),
+    onNote: printNote,
+    signal,
+  };
+}
+
+/** Opens the backups. On a terminal, shows progress while a full backup or a long log is read. */
 export async function reading<T>(
   flags: HistoryFlags,
   wish: Wish,
@@ -105,7 +124,7 @@ export async function reading<T>(
   };
 
   return await interruptible((signal) => {
-    const control = { workDir: flags.workDir, onProgress: progress.step, onNote: printNote, signal };
+    const control = controlOf(flags, progress, signal);
     return readBackups(flags, wish, signal, (backups) =>
       withHistory(backups, control, (history) => read(history, backups)),
     );

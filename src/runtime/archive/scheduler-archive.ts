@@ -27,6 +27,7 @@ import { scheduleOf } from '../../protocol/options/schedule.ts';
 import { isCopyKeyUnchosen } from '../../protocol/options/unchosen.ts';
 import type { PlaceName } from '../../protocol/record/recovery.ts';
 import { isPath } from '../../protocol/stores/store-kinds.ts';
+import { INDEX_RULES } from '../../undo/summary/edit-marks.ts';
 import type { Connector } from '../http/connector.ts';
 import { freeBytesAt, sizeText } from '../machine/free-space.ts';
 import { notWritable, withWorkDirectory } from '../machine/local-work-directory.ts';
@@ -173,7 +174,7 @@ function upkeepOf(
   name: PlaceName,
   options: UpkeepOptions,
   clock: Clock,
-): Pick<PlaceAccess, 'limits' | 'policy' | 'retain' | 'verification' | 'testRestore'> {
+): Pick<PlaceAccess, 'limits' | 'policy' | 'indexRules' | 'retain' | 'verification' | 'testRestore'> {
   const { archiveCopy, stateDir } = options;
   const isCopy = name === 'copy';
   const policy = policyOf(options, isCopy ? 'archiveCopy' : 'archive');
@@ -193,6 +194,8 @@ function upkeepOf(
       ...(archiveCopy !== null && SHORT_SEGMENTS),
     },
     policy,
+    // Readers prefer the first location.
+    indexRules: isCopy ? null : INDEX_RULES,
     retain: async (archive, confirmedMs, signal) =>
       void (await retain(archive, policy, { clock: ageClock, confirmedMs, signal })),
     verification: {

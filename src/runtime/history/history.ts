@@ -8,13 +8,13 @@ import { keysAt } from '../../undo/history/keys-at.ts';
 import { limitDeadBuffers } from '../machine/dead-buffers.ts';
 import { withPrivateFiles } from './private-files.ts';
 
-export interface HistoryControl extends ReadControl {
+export interface HistoryControl extends ReadControl, Pick<Reading, 'onLogProgress'> {
   readonly workDir: string | undefined;
   readonly onProgress: (progress: RestoreProgress) => void;
 }
 
-export function readingOf({ chosen }: Backups, signal: AbortSignal): Reading {
-  return { archive: chosen.archive, onBatch: limitDeadBuffers(), signal };
+export function readingOf({ chosen }: Backups, { onLogProgress, signal }: HistoryControl): Reading {
+  return { archive: chosen.archive, onBatch: limitDeadBuffers(), usesIndex: true, onLogProgress, signal };
 }
 
 export async function withHistory<T>(
@@ -23,7 +23,7 @@ export async function withHistory<T>(
   use: (history: History) => Promise<T>,
 ): Promise<T> {
   const { workDir, onProgress, signal } = control;
-  const reading = readingOf(backups, signal);
+  const reading = readingOf(backups, control);
 
   return await withPrivateFiles(workDir, (work) =>
     use({

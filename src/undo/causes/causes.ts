@@ -1,5 +1,6 @@
 import { shortestMs } from '../../backup/format/write-time.ts';
-import { type KeyChange, type Moment, momentAt, type RevisionChanges } from '../history/changes.ts';
+import { type Moment, momentAt, type RevisionChanges } from '../history/changes.ts';
+import type { KeyChange } from '../history/key-changes.ts';
 import { retentionOwners } from '../kubernetes/controlled-pods.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
 import { isMarked, type KubeObject, objectOf } from '../kubernetes/objects.ts';

@@ -1,5 +1,6 @@
 import { hashOf, KeyPositions } from '../../backup/backend/key-positions.ts';
-import type { KeyChange, RevisionChanges } from './changes.ts';
+import type { RevisionChanges } from './changes.ts';
+import type { KeyChange } from './key-changes.ts';
 
 /** Whether a key exists after some changes, or `null` if they did not touch it. */
 export type ChangedKeys = (key: Buffer) => boolean | null;

@@ -1,6 +1,5 @@
 import { earlierOf, laterOf } from '../../backup/backend/revision-key.ts';
 import { isFollowed } from '../../backup/follow/follower-names.ts';
-import { type EtcdEvent, readEvent } from '../../backup/format/events.ts';
 import type { WriteTime } from '../../backup/format/write-time.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import { revisionOf as revisionOfFull } from '../../backup/log/full.ts';
@@ -23,20 +22,22 @@ import { type MomentTarget, type RestoreTarget, timeText } from '../../backup/re
 import { backupOf } from '../../backup/restore/single-backup.ts';
 import { command, sentences } from '../../base/message.ts';
 import { etcdPrefixIn } from '../kubernetes/keys.ts';
-import { bufferOf, type Change, type Entry } from './entry.ts';
+import { readPlanned } from './indexed-changes.ts';
+import { changesIn, type KeyChange } from './key-changes.ts';
+import { planReads, type Wanted } from './read-plans.ts';
 import { HEARTBEATS, type Selection } from './selection.ts';
 
 export interface Reading {
   readonly archive: Archive;
   /** Called after each batch of the log. Timers may not run between them. */
   readonly onBatch?: () => void;
+  /** Whether the index may say which revisions to read. Nothing that a restore depends on sets it (rule F13). */
+  readonly usesIndex?: boolean;
+  /** Is told how far a read of the log has come, and with `null` that it has ended. */
+  readonly onLogProgress?:
+    | ((progress: { readonly done: number; readonly total: number } | null) => void)
+    | undefined;
   readonly signal: AbortSignal;
-}
-
-export interface KeyChange
-  extends Pick<Entry, 'key' | 'value' | 'lease' | 'version'>,
-    Pick<EtcdEvent, 'keyValue'> {
-  readonly change: Change;
 }
 
 export interface Moment extends WriteTime {
@@ -184,7 +185,7 @@ function findLogBegin({ fulls, runs }: Ancestry): bigint {
 /** Yields the changes of the selected keys, and the gaps and epochs in between, oldest first. */
 export async function* historyOf(
   { ancestry, after, last }: Period,
-  selection: Selection,
+  selection: Wanted,
   reading: Reading,
 ): AsyncGenerator<HistoryItem, void, undefined> {
   const forks = ancestry.branches.flatMap(({ epoch: { document } }): (HistoryItem & { kind: 'epoch' })[] => {
@@ -234,22 +235,62 @@ export async function* revisionsIn(
   for await (const batch of batchesIn(...part)) yield* batch;
 }
 
+/** Some revisions, and the one up to which the log has then been read. */
+export interface Step {
+  readonly changes: Iterable<RevisionChanges>;
+  readonly done: bigint;
+}
+
 async function* batchesIn(
-  { after, last }: LogRun,
+  part: LogRun,
   ancestry: Ancestry,
-  selection: Pick<Selection, 'has'>,
+  selection: Wanted,
   reading: Reading,
 ): AsyncGenerator<Iterable<RevisionChanges>, void, undefined> {
+  const total = Number(part.last - part.after);
+  try {
+    for await (const { changes, done } of stepsIn(part, ancestry, selection, reading)) {
+      yield changes;
+      reading.onBatch?.();
+      reading.onLogProgress?.({ done: Number(done - part.after), total });
+    }
+  } finally {
+    reading.onLogProgress?.(null);
+  }
+}
+
+/** Reads what the index names, and the whole log wherever the index has led no further. */
+async function* stepsIn(
+  part: LogRun,
+  ancestry: Ancestry,
+  selection: Wanted,
+  reading: Reading,
+): AsyncGenerator<Step, void, undefined> {
+  let done = part.after;
+
+  for await (const plan of reading.usesIndex === true ? planReads(part, ancestry, selection, reading) : []) {
+    yield* scan({ after: done, last: plan.after }, ancestry, selection, reading);
+    done = yield* readPlanned(plan, selection, reading);
+  }
+  yield* scan({ after: done, last: part.last }, ancestry, selection, reading);
+}
+
+async function* scan(
+  { after, last }: LogRun,
+  ancestry: Ancestry,
+  selection: Wanted,
+  reading: Reading,
+): AsyncGenerator<Step, void, undefined> {
   let done = after;
   for await (const batch of batchesAfter({ ...reading, plan: { ancestry, revision: last } }, after)) {
     const { lastRevision } = batch.position;
     const before = lastRevision - BigInt(batch.times.length);
     if (before <= done && done < lastRevision) {
       const end = earlierOf(lastRevision, last);
-      yield selectRevisions(batch, Number(done - before), Number(end - before), selection);
+      const changes = selectRevisions(batch, Number(done - before), Number(end - before), selection);
       done = end;
+      yield { changes, done };
     }
-    reading.onBatch?.();
   }
   if (done < last) {
     throw new RestoreError('unreachable', `the archive's log does not have revision ${done + 1n}`, {
@@ -276,16 +317,6 @@ function* selectRevisions(
     const atMs = times[index] ?? 0;
     isNeeded = earliestMs !== undefined;
     yield { kind: 'changes', revision, atMs, earliestMs, events: changesIn(events, selection) };
-  }
-}
-
-function* changesIn(events: Iterable<Uint8Array>, selection: Pick<Selection, 'has'>): Generator<KeyChange> {
-  for (const event of events) {
-    const { type, key: bytes, value, version, lease, keyValue } = readEvent(event);
-    const key = bufferOf(bytes);
-    const put = version === 1n ? 'created' : 'changed';
-    const change = type === 'put' ? put : 'deleted';
-    if (selection.has(key)) yield { change, key, value: bufferOf(value), lease, version, keyValue };
   }
 }
 

@@ -8,7 +8,7 @@ import type { ObjectName } from '../kubernetes/names.ts';
 import { etcdPrefixesAt, type HistoryItem, historyOf, type Reading } from './changes.ts';
 import { type PastKeys, readNewestFirst, spool } from './keys-at.ts';
 import { type ValueVisitor, visitLaterValues } from './later-values.ts';
-import { type Scope, type Selection, selectionOf } from './selection.ts';
+import { narrowed, type Scope, type Selection, selectionOf } from './selection.ts';
 
 /** The keys that a command line selects. */
 export type ScopeArguments =
@@ -112,7 +112,7 @@ export async function keysToCompare(
   let written = selection;
   const after = await spool(await history.work.newFile('result'), history.signal, async (note, noted) => {
     await readNewestFirst({ ...history, ancestry, span, selection }, note, noted);
-    written = { ...selection, has: (key) => noted.find(key, hashOf(key)) >= 0 };
+    written = narrowed(selection, (key) => noted.find(key, hashOf(key)) >= 0);
   });
   return [await history.keysAt(from, written), after];
 }

@@ -16,8 +16,9 @@ import type { WorkFile } from '../../backup/restore/work-directory.ts';
 import { describeError } from '../../base/errors.ts';
 import { type Reading, revisionsIn } from './changes.ts';
 import { type Entry, entryOf } from './entry.ts';
+import type { Sieve } from './read-plans.ts';
 import { RecordSpool } from './record-spool.ts';
-import { isOneKey, type Selection } from './selection.ts';
+import { isOneKey, narrowed, type Selection } from './selection.ts';
 
 export type KeysAtOptions = Reading & Pick<RestoreOptions, 'plan' | 'work' | 'onProgress'>;
 
@@ -87,7 +88,7 @@ interface LogPart extends Reading, Wanted {
 export async function readNewestFirst(log: LogPart, note: Note, noted: KeyPositions): Promise<void> {
   const { span, ancestry } = log;
   const read = async (part: LogRun, selection: Selection): Promise<void> => {
-    for await (const { events } of revisionsIn(part, ancestry, selection, log))
+    for await (const { events } of revisionsIn(part, ancestry, { ...selection, sieve: keepLatest }, log))
       for (const { key, change, keyValue } of events) await note(key, change === 'deleted' ? null : keyValue);
   };
 
@@ -106,6 +107,16 @@ export async function readNewestFirst(log: LogPart, note: Note, noted: KeyPositi
   }
 }
 
+const keepLatest: Sieve = (_, keep) => {
+  let latest = 0;
+  return {
+    add: (revision) => {
+      latest = revision;
+    },
+    end: () => keep(latest),
+  };
+};
+
 /** Leaves out the keys that have been noted by now, but not those that will be. Returns `null` if none is left. */
 function withoutNoted(selection: Selection, noted: KeyPositions): Selection | null {
   const { count } = noted;
@@ -116,7 +127,7 @@ function withoutNoted(selection: Selection, noted: KeyPositions): Selection | nu
     const number = noted.find(key, hashOf(key));
     return number >= 0 && number < count;
   };
-  return { ...selection, has: (key) => selection.has(key) && !isNoted(key) };
+  return narrowed(selection, (key) => !isNoted(key));
 }
 
 /** Reads the selected keys of a database as they were at the end of `span`, if they were written within it. */

@@ -11,7 +11,16 @@ export interface Selection {
   /** All selected keys lie in the range [from, to). As in etcd, a `to` of one zero byte means no upper limit. */
   readonly from: Buffer;
   readonly to: Buffer;
-  readonly has: (key: Buffer) => boolean;
+  readonly has: KeyTest;
+}
+
+export interface KeyTest {
+  (key: Buffer): boolean;
+  /**
+   * True only if no key directly below this path is selected. The index names no single Event or Lease, so without it they
+   * are all read. It belongs to the function, so that a selection which is widened does not inherit it.
+   */
+  readonly lacksFolder?: ((folder: Buffer) => boolean) | undefined;
 }
 
 const ZERO = Buffer.from([0]);
@@ -29,8 +38,26 @@ export function selectionOf(scope: Scope): Selection {
   const prefixes = [scope.etcdPrefix];
   return {
     ...all,
-    has: (key) => key.includes(bytes) && objectKeyOf(key, prefixes)?.namespace === scope.text,
+    has: testOfObjects(
+      (key) => key.includes(bytes) && objectKeyOf(key, prefixes)?.namespace === scope.text,
+      [scope.text],
+    ),
   };
+}
+
+/** Leaves out the keys that fail a further test. */
+export function narrowed(selection: Selection, test: KeyTest): Selection {
+  const { has } = selection;
+  const lacksFolder = (folder: Buffer): boolean =>
+    has.lacksFolder?.(folder) === true || test.lacksFolder?.(folder) === true;
+  return { ...selection, has: Object.assign((key: Buffer) => has(key) && test(key), { lacksFolder }) };
+}
+
+/** @param names if `has` accepts any key of a folder, it accepts the one with one of these names */
+export function testOfObjects(has: (key: Buffer) => boolean, names: readonly string[]): KeyTest {
+  const lacksFolder = (folder: Buffer): boolean =>
+    !names.some((name) => has(Buffer.concat([folder, Buffer.from(name)])));
+  return Object.assign(has, { lacksFolder });
 }
 
 /** Returns a test for whether the scope asks for this very key, and not for a group that has it. */
@@ -43,11 +70,10 @@ export function isOneKey({ from, to }: Selection): boolean {
 }
 
 function withKey(wanted: Buffer): Selection {
-  return {
-    from: wanted,
-    to: keyAfter(wanted),
-    has: (key) => key.length === wanted.length && key.equals(wanted),
-  };
+  const has = (key: Buffer): boolean => key.length === wanted.length && key.equals(wanted);
+  const lacksFolder = (folder: Buffer): boolean =>
+    !folder.equals(wanted.subarray(0, wanted.lastIndexOf('/') + 1));
+  return { from: wanted, to: keyAfter(wanted), has: Object.assign(has, { lacksFolder }) };
 }
 
 function withNames(names: readonly ObjectName[], etcdPrefix: string): Selection {
@@ -60,7 +86,8 @@ function withNames(names: readonly ObjectName[], etcdPrefix: string): Selection 
     const object = objectKeyOf(key, [etcdPrefix]);
     return object !== null && isNamed(object);
   };
-  return { ...withPrefix(Buffer.from(`${etcdPrefix}/`)), has };
+  const lastParts = [...new Set(names.map(({ name }) => name))];
+  return { ...withPrefix(Buffer.from(`${etcdPrefix}/`)), has: testOfObjects(has, lastParts) };
 }
 
 /** The smallest key that is greater than `key`. */
@@ -69,10 +96,13 @@ export const keyAfter = (key: Buffer): Buffer => Buffer.concat([key, ZERO]);
 function withPrefix(prefix: Buffer): Selection {
   const to = Buffer.from(prefix.subarray(0, prefix.findLastIndex((byte) => byte < 0xff) + 1));
   if (to.length > 0) to[to.length - 1] = to.readUInt8(to.length - 1) + 1;
+
+  const lacksFolder = (folder: Buffer): boolean =>
+    !startsWith(folder, prefix) && !folder.equals(prefix.subarray(0, prefix.lastIndexOf('/') + 1));
   return {
     from: prefix.length === 0 ? ZERO : prefix,
     to: to.length === 0 ? ZERO : to,
-    has: (key) => startsWith(key, prefix),
+    has: Object.assign((key: Buffer) => startsWith(key, prefix), { lacksFolder }),
   };
 }
 

@@ -1,8 +1,9 @@
 import { earliestOf } from '../../backup/format/write-time.ts';
-import { type HistoryItem, type KeyChange, type Moment, momentAt } from '../history/changes.ts';
+import { type HistoryItem, type Moment, momentAt } from '../history/changes.ts';
 import type { Entry } from '../history/entry.ts';
+import type { KeyChange } from '../history/key-changes.ts';
 import type { RecordSpool } from '../history/record-spool.ts';
-import type { Selection } from '../history/selection.ts';
+import { narrowed, type Selection, testOfObjects } from '../history/selection.ts';
 import {
   type Authorship,
   isOlder,
@@ -64,16 +65,22 @@ interface Known {
 type Finding = Pick<LoggedEdit, 'change'> &
   Partial<Pick<LoggedEdit, 'manager' | 'changes' | 'isPutBack' | 'release'>>;
 
-const MADE_IN_BULK = ['pods', 'replicasets', 'controllerrevisions', 'jobs'];
+export const MADE_IN_BULK: readonly string[] = ['pods', 'replicasets', 'controllerrevisions', 'jobs'];
 
 /** Narrows a selection to the keys that can have edits, which few writes are of. */
 export function editableIn(selection: Selection, etcdPrefixes: readonly string[]): Selection {
   const isWanted = (object: ObjectKey | null): boolean =>
     object !== null && (isEditable(object) || helmReleaseOf(object) !== null);
-  return { ...selection, has: (key) => selection.has(key) && isWanted(objectKeyOf(key, etcdPrefixes)) };
+  return narrowed(
+    selection,
+    testOfObjects((key) => isWanted(objectKeyOf(key, etcdPrefixes)), ['any']),
+  );
 }
 
-/** Finds every edit in a log. Memory grows with the number of objects that clients have written, but not with their values. */
+/**
+ * Finds every edit in a log. Memory grows with the number of objects that clients have written, but not with their values.
+ * With an index, it is not shown the writes that edit-marks.ts knows to make no difference here.
+ */
 export class EditLog {
   readonly #options: EditLogOptions;
   /** `null` stands for an object whose writes are no edits. */

@@ -1,5 +1,6 @@
 import { earliestOf } from '../../backup/format/write-time.ts';
-import { type KeyChange, type Moment, momentAt } from '../history/changes.ts';
+import { type Moment, momentAt } from '../history/changes.ts';
+import type { KeyChange } from '../history/key-changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
 import { type Authorship, isOlder, isRepeated, readAuthorship } from '../kubernetes/authorship.ts';
 import type { ObjectChanges } from '../kubernetes/field-changes.ts';

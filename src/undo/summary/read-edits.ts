@@ -7,8 +7,10 @@ import { historyOf, type Period, RECENT_REVISIONS } from '../history/changes.ts'
 import type { Entry } from '../history/entry.ts';
 import type { FoundScope, History } from '../history/history.ts';
 import { RecordSpool } from '../history/record-spool.ts';
+import { narrowed } from '../history/selection.ts';
 import type { Decryption } from '../kubernetes/decryption.ts';
 import { EditLog, editableIn, type LoggedEdit } from './edit-log.ts';
+import { sieveOfEdits } from './edit-marks.ts';
 import type { Edit } from './edits.ts';
 
 /** What it takes to name the fields of an edit. */
@@ -48,7 +50,7 @@ export async function* readEdits(period: Period, reading: EditReading): ReturnTy
 
   const values = new RecordSpool(await history.work.newFile('result'));
   yield* new EditLog({ etcdPrefixes, decryption, values, keysAt, onEncrypted }).read(
-    historyOf(period, selection, history),
+    historyOf(period, { ...selection, sieve: sieveOfEdits(etcdPrefixes) }, history),
   );
 }
 
@@ -56,13 +58,13 @@ export async function* readEdits(period: Period, reading: EditReading): ReturnTy
 export async function withDetails(
   edits: readonly Edit[],
   summary: Pick<FoundScope, 'selection' | 'etcdPrefixes'> & { readonly period: Period },
-  { withFiles, decryption }: EditMeans,
+  means: EditMeans,
 ): Promise<readonly Edit[]> {
   const changed = edits.filter(({ change }) => change === 'changed');
   if (changed.length === 0) return edits;
 
   const keys = new Set(changed.map(({ object }) => object.key));
-  const selection = { ...summary.selection, has: (key: Buffer): boolean => keys.has(key.toString()) };
+  const selection = narrowed(summary.selection, (key) => keys.has(key.toString()));
   const first = changed.map(({ revision }) => revision).reduce(earlierOf);
   const last = changed.map(({ revision }) => revision).reduce(laterOf);
 
@@ -72,22 +74,18 @@ export async function withDetails(
   const idOf = ({ revision, object }: Edit | LoggedEdit): string => `${revision} ${object.key}`;
   const wanted = new Set(changed.map(idOf));
 
-  try {
-    await withFiles(async (history) => {
-      const ancestry = await withHoles(
-        history.archive,
-        summary.period.ancestry,
-        { after, last },
-        history.signal,
-      );
-      const reading = { selection, etcdPrefixes: summary.etcdPrefixes, history, decryption, readsBackup };
-      for await (const item of readEdits({ ancestry, after, last }, reading))
-        if (item.kind === 'edit' && wanted.has(idOf(item))) found.set(idOf(item), item);
-    });
-  } catch (error) {
-    // The summary is whole without them, and is needed most when disks are full.
-    if (!(error instanceof CodedError) && !hasCode(error, 'ENOSPC', 'EROFS', 'EACCES', 'ENOENT')) throw error;
-  }
+  await withOptionalFiles(means, async (history) => {
+    const ancestry = await withHoles(
+      history.archive,
+      summary.period.ancestry,
+      { after, last },
+      history.signal,
+    );
+    const { decryption } = means;
+    const reading = { selection, etcdPrefixes: summary.etcdPrefixes, history, decryption, readsBackup };
+    for await (const item of readEdits({ ancestry, after, last }, reading))
+      if (item.kind === 'edit' && wanted.has(idOf(item))) found.set(idOf(item), item);
+  });
 
   return edits.map((edit) => {
     const { manager = null, changes = null } = found.get(idOf(edit)) ?? {};
@@ -95,7 +93,21 @@ export async function withDetails(
   });
 }
 
-function isQuick({ ancestry }: Period, revision: bigint): boolean {
+/** Returns `null` if that fails. The output is whole without it, and is needed most when disks are full. */
+export async function withOptionalFiles<T>(
+  { withFiles }: EditMeans,
+  use: (history: History) => Promise<T>,
+): Promise<T | null> {
+  try {
+    return await withFiles(use);
+  } catch (error) {
+    if (!(error instanceof CodedError) && !hasCode(error, 'ENOSPC', 'EROFS', 'EACCES', 'ENOENT')) throw error;
+    return null;
+  }
+}
+
+/** Whether the keys at a revision can be read in about a second. */
+export function isQuick({ ancestry }: Period, revision: bigint): boolean {
   const full = ancestry.fulls.findLast((each) => revisionOf(each) <= revision);
   if (full === undefined) return false;
   return full.document.sizeBytes <= QUICK.backupBytes && revision - revisionOf(full) <= QUICK.revisions;

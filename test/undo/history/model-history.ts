@@ -6,8 +6,8 @@ import { createMemoryWorkDirectory } from '../../backup/memory-work-directory.ts
 import type { ModelArchive } from '../../backup/recovery/model-archive.ts';
 import { never } from '../../backup/sample-log.ts';
 
-export function historyIn({ archive }: ModelArchive): History {
-  const reading = { archive, work: createMemoryWorkDirectory(), signal: never };
+export function historyIn({ archive }: ModelArchive, { usesIndex = false } = {}): History {
+  const reading = { archive, work: createMemoryWorkDirectory(), usesIndex, signal: never };
   return {
     ...reading,
     plan: (moment, epoch) => planRestore(archive, parseTarget(moment), { epoch, nowMs: 1e6, signal: never }),

@@ -1,0 +1,178 @@
+import { expect, test } from 'vitest';
+import { readEvent } from '../../../src/backup/format/events.ts';
+import { segmentKey, sequenceOf } from '../../../src/backup/format/object-keys.ts';
+import { loadIndex } from '../../../src/backup/key-index/index-format.ts';
+import { INDEX_VERSION, indexObjectOf, isIndexKey } from '../../../src/backup/key-index/index-objects.ts';
+import { pruneIndex } from '../../../src/backup/key-index/indexer.ts';
+import type { Archive } from '../../../src/backup/log/archive.ts';
+import { findAncestry } from '../../../src/backup/restore/ancestry.ts';
+import { encodeFields } from '../../../src/etcd/protobuf.ts';
+import { type HistoryItem, historyOf } from '../../../src/undo/history/changes.ts';
+import { newestIn, oneByOne } from '../../../src/undo/history/newest-items.ts';
+import { selectionOf } from '../../../src/undo/history/selection.ts';
+import { INDEX_RULES } from '../../../src/undo/summary/edit-marks.ts';
+import { packAll } from '../../backup/aged-archive.ts';
+import { eventsOf, type ModelRecord } from '../../backup/backend/history-model.ts';
+import { CountingBucket } from '../../backup/counting-bucket.ts';
+import { ModelArchive, puts } from '../../backup/recovery/model-archive.ts';
+import { never, sampleArchive } from '../../backup/sample-log.ts';
+import { createChance } from '../../sim/prng.ts';
+import { indexKeysOf, logRecords, randomCluster, smallIndexer } from './indexed-archive.ts';
+
+const random = () => createChance(1).stream('log');
+
+/** The key `rare-N` is written only at revision N. */
+function withRare(last: number, rare: readonly number[]): ModelRecord[] {
+  return puts(2, last).map((each) => {
+    const key = `rare-${each.revision}`;
+    return rare.includes(Number(each.revision)) ? { ...each, key, record: encodeFields([[1, key]]) } : each;
+  });
+}
+
+async function indexed(rare: readonly number[]): Promise<ModelArchive> {
+  const model = await ModelArchive.create();
+  await logRecords(model, withRare(600, rare), random());
+  await smallIndexer().update(model.archive, never);
+  return model;
+}
+
+async function namesIn(archive: Archive): Promise<string[]> {
+  const objects = (await indexKeysOf(archive)).flatMap((key) => indexObjectOf(key) ?? []);
+  const indexes = await Promise.all(objects.map((object) => loadIndex(archive, object, never)));
+  return indexes.flatMap(({ names }) => Array.from(names, ({ name }) => String(name)));
+}
+
+async function revisionsOfRare(archive: Archive, onAncestry?: () => void): Promise<bigint[]> {
+  const ancestry = await findAncestry(archive, null, never);
+  onAncestry?.();
+
+  const period = { ancestry, after: ancestry.runs[0]?.after ?? 0n, last: ancestry.head };
+  const items = historyOf(period, selectionOf({ kind: 'prefix', text: 'rare' }), {
+    archive,
+    usesIndex: true,
+    signal: never,
+  });
+  return (await Array.fromAsync(oneByOne(items))).flatMap((item) =>
+    item.kind === 'changes' ? item.revision : [],
+  );
+}
+
+test('a reader leaves the segments alone that lack its keys', async () => {
+  const model = await indexed([100, 400]);
+  model.damage(segmentKey(1, 20));
+
+  expect(await revisionsOfRare(model.archive)).toEqual([100n, 400n]);
+});
+
+test('a damaged segment that has a wanted key is reported as without an index', async () => {
+  const model = await indexed(Array.from({ length: 598 }, (_, at) => at + 2));
+  model.damage(segmentKey(1, 20));
+  const problem = await revisionsOfRare(model.archive).catch(String);
+
+  for (const key of await indexKeysOf(model.archive)) model.store.objects.delete(key);
+  expect(problem).toContain('the log cannot be read beyond revision');
+  expect(problem).toBe(await revisionsOfRare(model.archive).catch(String));
+});
+
+test('in a bucket, the index ends with the packs, and a reader fetches only those with its keys', async () => {
+  const bucket = new CountingBucket();
+  const place = await sampleArchive(bucket.store, 'a1', 3);
+  await logRecords(place, withRare(1570, [700]), random());
+  await packAll(place);
+  await smallIndexer().update(place.archive, never);
+
+  expect((await indexKeysOf(place.archive)).map((key) => indexObjectOf(key)?.end.sequence)).toEqual([
+    2, 1500,
+  ]);
+
+  const read: string[] = [];
+  const spying: typeof bucket.store.read = (key, options) => {
+    read.push(key);
+    return bucket.store.read(key, options);
+  };
+  const archive = { ...place.archive, store: { ...bucket.store, read: spying } };
+  expect(await revisionsOfRare(archive, () => read.splice(0))).toEqual([700n]);
+  expect(read.filter((key) => key.endsWith('-000000000499'))).toEqual([]);
+});
+
+test('a second update changes nothing', async () => {
+  const { archive, store } = await indexed([]);
+  const before = new Map(store.objects);
+
+  await smallIndexer().update(archive, never);
+  expect(store.objects).toEqual(before);
+});
+
+test('a damaged index is made again, and one of another version goes', async () => {
+  const model = await indexed([100]);
+  const [oldest = ''] = await indexKeysOf(model.archive);
+  model.damage(oldest);
+  model.store.objects.set(oldest.replace(`/v${INDEX_VERSION}-`, '/v0-'), Buffer.of());
+
+  const indexer = smallIndexer();
+  for (const _ of await indexKeysOf(model.archive)) await indexer.update(model.archive, never);
+
+  expect(await namesIn(model.archive)).toContain('rare-100');
+  expect((await indexKeysOf(model.archive)).filter((key) => key.includes('/v0-'))).toEqual([]);
+});
+
+test('the log beyond a damaged segment is indexed too', async () => {
+  const model = await ModelArchive.create();
+  await logRecords(model, withRare(600, [50, 500]), random());
+  model.damage(segmentKey(1, 20));
+  model.store.objects.delete(segmentKey(1, 30));
+
+  await smallIndexer().update(model.archive, never);
+  expect(await namesIn(model.archive)).toEqual(expect.arrayContaining(['rare-50', 'rare-500']));
+});
+
+test('the keys of a pruned log leave the index, and the rest of it stays', async () => {
+  const { archive, store } = await indexed([5, 150, 400]);
+  const prune = async (last: number): Promise<void> => {
+    for (const key of store.objects.keys())
+      if ((sequenceOf(key) ?? last + 1) <= last) store.objects.delete(key);
+    await pruneIndex(archive, never);
+  };
+
+  await prune(4);
+  expect((await namesIn(archive)).filter((name) => name.startsWith('rare'))).toEqual([
+    'rare-150',
+    'rare-400',
+  ]);
+  expect(await revisionsOfRare(archive)).toEqual([150n, 400n]);
+
+  await prune(1e9);
+  expect([...store.objects.keys()].filter(isIndexKey)).toEqual([]);
+});
+
+test('the marks are those of this version of the index', () => {
+  const events = eventsOf(randomCluster(random(), 2000)).flatMap((each) => [...each.events].map(readEvent));
+  const sum = events.reduce((all, event) => all + INDEX_RULES.markOf(event), 0);
+
+  // Stored indexes have the old marks. If the sum changes, the version must too.
+  expect([INDEX_VERSION, sum]).toEqual([1, 1_874_735_393_298]);
+});
+
+test('the newest changes come from as short an end of the log as has them', async () => {
+  const { archive } = await indexed([100, 400, 590, 595]);
+  const ancestry = await findAncestry(archive, null, never);
+  const selection = selectionOf({ kind: 'prefix', text: 'rare' });
+
+  const newest = async (limit: number): Promise<unknown[]> => {
+    let from = 0n;
+    const items = newestIn<HistoryItem>([{ ancestry, after: 1n, last: 592n }], {
+      limit,
+      firstRevisions: 16n,
+      counts: ({ kind }) => kind === 'changes',
+      read: ([period = expect.unreachable()]) => {
+        from = period.after;
+        return oneByOne(historyOf(period, selection, { archive, signal: never }));
+      },
+    });
+    return [(await Array.fromAsync(items)).map((item) => ('revision' in item ? item.revision : null)), from];
+  };
+
+  expect(await newest(1)).toEqual([[590n], 576n]);
+  expect(await newest(2)).toEqual([[400n, 590n], 336n]);
+  expect(await newest(9)).toEqual([[100n, 400n, 590n], 1n]);
+});
