@@ -16,6 +16,8 @@ const COMPARING: Loaders = {
   follow: async (builds) => (await import('./size/follow.ts')).benchFollow(builds, sized(32, 300)),
   history: async (builds) =>
     (await import('./history.ts')).historyOf(builds, sized(100).sizeMib, Number(values.rate) || null),
+  'history-long': async (builds) =>
+    (await import('./history-long.ts')).longHistoryOf(builds, Number(values.hours)),
   largest: async (builds) => (await import('./size/benchmarks.ts')).largestOf(builds, sized(6144)),
   'move-in': async (builds) => (await import('./move-in.ts')).moveInOf(builds, sizesMib),
   pause: async (builds) => (await import('./pause.ts')).pauseOf(builds),
@@ -65,6 +67,7 @@ const { values, positionals } = parseArgs({
     sizes: { type: 'string', default: '0,100,1024' },
     links: { type: 'string', default: '0' },
     size: { type: 'string' },
+    hours: { type: 'string', default: '720' },
     mem: { type: 'string' },
     rate: { type: 'string' },
     against: { type: 'string' },
@@ -86,9 +89,13 @@ const sized = (sizeMib: number, rate = 200): SizeOptions => ({
   sizeMib: Number(values.size ?? sizeMib),
   writesPerSecond: Number(values.rate ?? rate),
 });
-const areCountsValid = [values.repeats, values.size ?? '1', values.mem ?? '1', values.rate ?? '1'].every(
-  (text) => /^[1-9]\d*$/.test(text),
-);
+const areCountsValid = [
+  values.repeats,
+  values.hours,
+  values.size ?? '1',
+  values.mem ?? '1',
+  values.rate ?? '1',
+].every((text) => /^[1-9]\d*$/.test(text));
 const skipped = values.skip?.split(',') ?? [];
 const arePartsKnown = skipped.every((part) => DAY_PARTS.includes(part) || part === 'learners');
 const recovery = { sizesMib, links, isAged: false, skipsLearners: skipped.includes('learners') };
@@ -97,12 +104,13 @@ const canCompare =
 if (!areNamesKnown || !areSizesValid || !areLinksValid || !areCountsValid || !arePartsKnown || !canCompare) {
   process.stderr.write(
     `usage: npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…] [--size MIB] [--rate N] [--mem MIB]\n` +
-      '         [--links MBIT,…] [--against CHECKOUT] [--profiles DIRECTORY] [--skip PART,…]\n' +
+      '         [--links MBIT,…] [--against CHECKOUT] [--profiles DIRECTORY] [--skip PART,…] [--hours N]\n' +
       `NAME is one of ${Object.keys(BENCHMARKS).join(', ')}; N is at least 1.\n` +
       `--sizes lists the store sizes for recovery, move-in and undo, each from 0 to ${SIZE_MIB_MAX} MiB, or to ${RECOVERY_MIB_MAX} for recovery.\n` +
       '--links lists the limits of each host’s link for recovery. 0 stands for one machine.\n' +
       '--size and --rate are the store size and the writes a second for archiving, day, bad-day, follow, history, limits and largest.\n' +
       '--size is also the largest store for stall, and the store for follow-large.\n' +
+      '--hours is the length of the log for history-long.\n' +
       '--mem is the memory of each member for limits.\n' +
       '--against also measures the build in another checkout, and --profiles keeps CPU profiles.\n' +
       `  Both are for ${Object.keys(COMPARING).join(', ')}.\n` +
@@ -120,7 +128,7 @@ try {
   if (positionals.some((name) => name in COMPARING)) note(`etcd ${benchBinary().version.text}`);
   if (
     positionals.some((name) =>
-      /^(archiv|follow|history|recovery|move-in|undo|day|bad-day|limits|largest)/.test(name),
+      /^(archiv|follow|history$|recovery|move-in|undo|day|bad-day|limits|largest)/.test(name),
     )
   )
     await (await import('./kubernetes-writes.ts')).recordKubernetes(note);

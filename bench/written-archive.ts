@@ -49,7 +49,7 @@ export async function writeArchive(store: ArchiveStore, content: ArchiveContent)
 }
 
 /** Stores a growing object only when it is closed, because a sync for each of a million writes would take too long. */
-function withOneSync(store: ArchiveStore): GrowingObjects {
+export function withOneSync(store: ArchiveStore): GrowingObjects {
   return {
     create: async (key, first, signal) => {
       const parts = [first];
