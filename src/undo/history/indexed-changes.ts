@@ -26,17 +26,12 @@ const ROW_REVISIONS = 8;
 export async function* readPlanned(
   plan: ReadPlan,
   wanted: Wanted,
-  { archive, signal }: Reading,
+  reading: Reading,
 ): AsyncGenerator<Step, bigint, undefined> {
-  const open = async (segment: WantedSegment): Promise<[WantedSegment, OpenSegment | null]> => [
-    segment,
-    await openSegment(archive, plan.epoch, segment.sequence, { signal, isInRow: segment.isInRow }),
-  ];
   const times = new TimeQueue(plan);
-  const ahead = readsAhead(archive.store) ? SEGMENTS_AHEAD : 1;
   let done = Number(plan.after);
 
-  for await (const [{ after, revisions }, opened] of mapAhead(wantedSegments(plan), ahead, open)) {
+  for await (const [{ after, revisions }, opened] of openWanted(plan, reading)) {
     done = Math.max(done, after);
     let left = revisions;
 
@@ -63,6 +58,29 @@ export async function* readPlanned(
 
   yield { changes: times.takeUpTo(Number(plan.last)), done: plan.last };
   return plan.last;
+}
+
+/** The caller closes what it gets. What has been opened ahead is closed here, or its connection would keep the process alive. */
+async function* openWanted(
+  plan: ReadPlan,
+  { archive, signal }: Reading,
+): AsyncGenerator<[WantedSegment, OpenSegment | null], void, undefined> {
+  const untaken: Promise<OpenSegment | null>[] = [];
+  const open = async (segment: WantedSegment): Promise<[WantedSegment, OpenSegment | null]> => {
+    const opening = openSegment(archive, plan.epoch, segment.sequence, { signal, isInRow: segment.isInRow });
+    untaken.push(opening);
+    return [segment, await opening];
+  };
+
+  try {
+    const ahead = readsAhead(archive.store) ? SEGMENTS_AHEAD : 1;
+    for await (const next of mapAhead(wantedSegments(plan), ahead, open)) {
+      void untaken.shift();
+      yield next;
+    }
+  } finally {
+    await Promise.allSettled(untaken.map(async (opening) => await (await opening)?.close()));
+  }
 }
 
 function* wantedSegments({ indexes, revisions }: ReadPlan): Generator<WantedSegment, void, undefined> {
