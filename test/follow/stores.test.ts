@@ -4,6 +4,7 @@ import {
   globSync,
   mkdirSync,
   readdirSync,
+  readFileSync,
   renameSync,
   rmSync,
   statSync,
@@ -13,9 +14,11 @@ import { expect, type TestContext, test } from 'vitest';
 import type { FollowerView } from '../../src/protocol/api/follower-view.ts';
 import { type S3Server, s3ServerProgram, startS3Server } from '../contract/archive-store/s3-server.ts';
 import { skipUnless } from '../needs.ts';
+import { until } from '../wait.ts';
 import type { FollowerProcess } from './follower-process.ts';
 import type { Flags } from './kubeadm.ts';
 import { readMoment } from './oracle.ts';
+import { WAIT_MS_MAX } from './server.ts';
 import { startTrial, type Trial } from './trial.ts';
 
 test.concurrent('an empty mount point gets no archive, also over a restart, and the follower then catches up', async (context) => {
@@ -108,6 +111,10 @@ test.concurrent('while etcd is idle, a full backup does not turn an empty mount 
   await follower.awaitView(
     'the first test and survey',
     ({ archive }) => archive.lastVerification !== null && archive.lastSurvey?.reachesPresent === true,
+  );
+  // The status shows a test before the catalogue has it.
+  await until('the stored test', WAIT_MS_MAX, () =>
+    globSync(`${trial.archive}/catalogue/*`).some((file) => readFileSync(file).includes('proofsCompared')),
   );
 
   renameSync(trial.archive, trial.path('unmounted'));
