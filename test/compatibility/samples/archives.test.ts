@@ -168,13 +168,9 @@ describe.for(listSamples('open', 'closed', 'bucket', 'follower'))(
       const continued = [...moments, { epoch: number, revision: text, keys, leases: before.leases }];
       await expectRestores(await open(sample), continued);
 
-      await command(
-        sample,
-        'backup',
-        'copy',
-        join(sample.directory, 'archive'),
-        join(sample.directory, 'new'),
-      );
+      const places = ['archive', 'new'].map((folder) => join(sample.directory, folder));
+      const choice = keyFileOf(sample) === undefined ? ['--decrypt'] : [];
+      await command(sample, 'backup', 'copy', ...places, ...choice);
       await expectRestores(await open(sample, 'new'), continued);
     });
   },
