@@ -76,7 +76,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: 'impossible-untrue',
     about: 'status says that there is nothing to recover from, although a member has its disk',
-    scenario: 'disks-lost',
+    scenario: 'approval-required',
     replace: { 'src/reconcile/recovery/write-loss.ts': { choicesOf: () => () => [] } },
   },
   {
