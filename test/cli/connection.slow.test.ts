@@ -19,7 +19,7 @@ beforeAll(async () => {
 afterAll(async () => await rm(directory, { recursive: true }));
 
 const WITHOUT_SCHEDULER =
-  /^(init|start|deliver|remove-keys|scheduler|proxy|check|permissions|run-member|control-plane|local|drill list|recovery get|backup (follow|list|show|verify|prune|pin|unpin|copy|log|get|diff))\b/;
+  /^(init|start|deliver|remove-keys|scheduler|proxy|check|permissions|run-member|control-plane|local|version|completion|drill list|recovery get|backup (follow|list|show|verify|prune|pin|unpin|copy|log|get|diff))\b/;
 
 test('every command that talks to the scheduler has the same connection options and variables', async () => {
   const talkers = [...(await allCommands())].filter(([name]) => !WITHOUT_SCHEDULER.test(name));
