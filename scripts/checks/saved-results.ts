@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 import type { Plugin } from 'vitest/config';
-import type { TestModule, Vitest } from 'vitest/node';
+import type { TestCase, TestModule, Vitest } from 'vitest/node';
 import { NOTHING, type Result } from './results.ts';
 import type { Stage } from './stages.ts';
 
@@ -10,6 +11,8 @@ import type { Stage } from './stages.ts';
 
 /** Names the folder in which vitest saves the results. */
 export const RESULTS_VARIABLE = 'CHECK_RESULTS';
+
+const CAUSE_CHARACTERS_MAX = 600;
 
 /** A result does not hold for other values of these. */
 const INPUTS = [
@@ -86,7 +89,7 @@ function countTests(module: TestModule, vitest: Vitest): Result {
     const { unmetRequirement } = test.meta();
     const line = `${name}: ${test.fullName}`;
     if (state === 'passed') passed += 1;
-    else if (state !== 'skipped') failed.push(line);
+    else if (state !== 'skipped') failed.push(`${line}${causeOf(test)}`);
     else skipped.push(unmetRequirement === undefined ? line : `${line} (unmet: ${unmetRequirement})`);
   }
   if (!module.ok() && failed.length === 0) failed.push(name);
@@ -98,6 +101,18 @@ function countTests(module: TestModule, vitest: Vitest): Result {
 
   const seconds = module.diagnostic().duration / 1000;
   return { ...NOTHING, name, seconds, passed, failed, skipped, files: [{ name, seconds }] };
+}
+
+/** A CI service may keep only the end of the output, and a rare failure cannot be repeated for its log. */
+function causeOf(test: TestCase): string {
+  const [error] = test.result().errors ?? [];
+  if (error === undefined) return '';
+
+  const frame = error.stacks?.findLast(({ file }) => file === test.module.moduleId);
+  const place = frame === undefined ? '' : `line ${frame.line}: `;
+  const changes = stripVTControlCharacters(error.diff ?? '').match(/^[-+] (?!Expected$|Received$).*/gm) ?? [];
+  const cause = [error.message, ...changes].join(' ').replaceAll(/\s+/g, ' ');
+  return ` (${place}${cause.slice(0, CAUSE_CHARACTERS_MAX)})`;
 }
 
 function resultFile(folder: string, file: string): string {

@@ -60,7 +60,9 @@ function newRunner(context: TestContext) {
 test('a resumed run repeats the static checks and the files that failed, and a plain run repeats all', async (context) => {
   const { run, suite, output, directory } = newRunner(context);
   const stages = [shell('lint', 'true'), suite('one', { a: PASSES, b: PASSES + FAILS })];
-  expect((await run(stages)).summary).toContain('FAILED: b.test.ts: fails\n2 passed, 1 failed, 0 skipped\n');
+  expect((await run(stages)).summary).toContain(
+    'FAILED: b.test.ts: fails (line 2: expected 1 to be 2 // Object.is equality - 2 + 1)\n2 passed, 1 failed, 0 skipped\n',
+  );
   expect(listStages(stages, { ...USUAL, resume: true }, directory)).toMatch(/one +1 file, without 1 that/);
 
   suite('one', { b: PASSES });
