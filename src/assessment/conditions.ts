@@ -43,6 +43,14 @@ export function servingVotersOf({ healthyVoters, votersWithoutFiles = 0 }: Publi
   return healthyVoters + votersWithoutFiles;
 }
 
+/** Whether the cluster has its size and every member serves. Nobody can wait for a member that an operator has paused. */
+export function hasAllMembers({ health, members, size, scaling, intent }: PublishedView): boolean {
+  const paused = members.filter((member) => member.paused !== null);
+  const serving = health.state === 'healthy' ? health.voters : health.healthyVoters + paused.length;
+
+  return serving === size && members.length === size && scaling === null && intent === null;
+}
+
 function quorumConditions(view: PublishedView): readonly Condition[] {
   const { state, voters, healthyVoters } = view.health;
   const { outlook } = view.recovery;

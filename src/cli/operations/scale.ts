@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
+import { hasAllMembers } from '../../assessment/conditions.ts';
 import { countOf } from '../../base/quantities.ts';
 import { commandAnswerSchema } from '../../protocol/api/answers.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -29,10 +30,9 @@ function resultIn(size: number, view: PublishedView): Result {
   if (view.size !== size) {
     return { isDone: false, text: `another request has changed the number of members to ${view.size}` };
   }
-  const { health, members, scaling, intent } = view;
-  const paused = members.filter((member) => member.paused !== null).map(({ slot }) => slot);
-  const serving = health.state === 'healthy' ? health.voters : health.healthyVoters + paused.length;
-  if (serving !== size || members.length !== size || scaling !== null || intent !== null) return null;
+  if (!hasAllMembers(view)) return null;
+
+  const paused = view.members.filter((member) => member.paused !== null).map(({ slot }) => slot);
   const note = paused.length === 0 ? '' : `; paused: ${paused.join(', ')}`;
   return { isDone: true, text: `the cluster has ${countOf(size, 'member')}${note}` };
 }

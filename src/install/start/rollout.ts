@@ -1,3 +1,4 @@
+import { hasAllMembers } from '../../assessment/conditions.ts';
 import { formatDuration, MINUTE_MS } from '../../base/duration.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { OPTIONS_FILE } from '../../protocol/options/directory-options.ts';
@@ -53,19 +54,23 @@ export async function awaitRollout(
   );
 }
 
-function operatorsStepIn({ plans }: PublishedView): string | null {
+function operatorsStepIn({ plans, members }: PublishedView): string | null {
   const update = plans.find(({ name }) => name === 'update');
   if (update === undefined || update.status === 'COMPLETE') return null;
 
-  const hasStopped = update.status === 'ERROR' || update.paused !== undefined;
-  return update.command ?? (hasStopped ? 'update status' : null);
+  if (update.command != null) return update.command;
+  if (update.status === 'ERROR' || update.paused !== undefined) return 'update status';
+
+  // No member restarts while another is paused.
+  const paused = members.find((member) => member.paused !== null);
+  return paused === undefined ? null : `member resume ${paused.slot}`;
 }
 
-function workLeftIn({ plans, disruption, health, members, size }: PublishedView): string | null {
+function workLeftIn(view: PublishedView): string | null {
+  const { plans, disruption } = view;
   if (disruption !== null) return `for ${disruption.slot}: ${disruption.reason}`;
   if (plans.some(({ name, status }) => name === 'update' && status !== 'COMPLETE'))
     return 'for the members’ update';
 
-  const isWhole = health.state === 'healthy' && health.voters === size && members.length === size;
-  return isWhole ? null : 'for all members to be healthy voters';
+  return hasAllMembers(view) ? null : 'for all members to be healthy voters';
 }

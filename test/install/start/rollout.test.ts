@@ -3,7 +3,7 @@ import type { Answer, Sighting } from '../../../src/install/start/platform.ts';
 import { awaitRollout } from '../../../src/install/start/rollout.ts';
 import { createWaiter } from '../../../src/install/start/waiting.ts';
 import type { PublishedPlan, PublishedView } from '../../../src/protocol/api/view.ts';
-import { sampleView } from '../../framework/sample-view.ts';
+import { sampleMember, sampleView } from '../../framework/sample-view.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 
 const UPDATE: PublishedPlan = {
@@ -12,6 +12,15 @@ const UPDATE: PublishedPlan = {
   strategy: 'serial',
   phases: [],
   errors: [],
+};
+
+const WITH_PAUSED_MEMBER: Partial<PublishedView> = {
+  health: { state: 'degraded', voters: 3, healthyVoters: 2, leader: null },
+  members: [
+    sampleMember(0),
+    sampleMember(1, { healthy: false, paused: { by: 'root', atMs: 1 } }),
+    sampleMember(2),
+  ],
 };
 
 beforeEach(() => {
@@ -55,5 +64,17 @@ test.for<[Partial<PublishedPlan>, string]>([
   await expect(watch(answerOf({ plans: [{ ...UPDATE, ...state }] }))).rejects.toMatchObject({
     code: 'step-failed',
     hint: `Next: ${next}`,
+  });
+});
+
+test('a paused member is not waited for', async () => {
+  const answer = answerOf(WITH_PAUSED_MEMBER);
+
+  expect(await watch(answer)).toBe(answer);
+});
+
+test('an update beside a paused member ends the wait with the command that resumes it', async () => {
+  await expect(watch(answerOf({ ...WITH_PAUSED_MEMBER, plans: [UPDATE] }))).rejects.toMatchObject({
+    hint: 'Next: member resume etcd-1',
   });
 });
