@@ -62,5 +62,5 @@ test('the deletion of a million keys is recovered and listed within the smallest
   for await (const leaf of keys.leaves())
     for (let at = 0; at < leaf.count; at += 1) if (leaf.value(at).includes(keyOf(found))) found += 1;
   expect(found).toBe(KEYS);
-  expect(await run('backup', 'log', '--summary')).toMatch(/1,?000,?000/);
+  expect(await run('backup', 'log', '--summary', '--verbose')).toMatch(/1,?000,?000/);
 });

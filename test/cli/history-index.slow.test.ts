@@ -45,7 +45,7 @@ async function setUp(context: TestContext) {
 
 test('the commands print the same with the index and without', async (context) => {
   const { directory, archive, run } = await setUp(context);
-  const commands = ['log --edits --values', 'log --summary -n shop', 'diff 100 250 -n bank'];
+  const commands = ['log --edits --values', 'log --summary --verbose -n shop', 'diff 100 250 -n bank'];
   const runAll = () => Promise.all(commands.map(run));
 
   expect(await indexKeysOf(archive)).not.toEqual([]);
@@ -54,6 +54,25 @@ test('the commands print the same with the index and without', async (context) =
 
   rmSync(join(directory, 'index'), { recursive: true });
   expect(await runAll()).toEqual(indexed);
+});
+
+test('a kind narrows a namespace, and --since takes a duration or a moment', async (context) => {
+  const { run } = await setUp(context);
+  const linesOf = async (words: string): Promise<string[]> =>
+    (await run(words)).stdout.match(/^[^-].*/gm) ?? [];
+
+  const all = await linesOf('log -n shop');
+  const deployments = all.filter((line) => line.includes('/deployments/shop/'));
+  expect(deployments.length).toBeGreaterThan(0);
+  expect(deployments.length).toBeLessThan(all.length);
+  expect(await linesOf('log deploy -n shop')).toEqual(deployments);
+  expect((await run('get deploy -n shop')).stdout).toMatch(/^(\/registry\/deployments\/shop\/.*\n\n)+$/);
+  expect(await run('get nodes -n shop')).toMatchObject({ code: 2, stdout: '' });
+
+  expect(await linesOf('log --since 200')).toEqual(await linesOf('log --from 200'));
+  expect(await linesOf('log --since 1h')).toEqual([
+    'The archive has no changes of these keys in this period.',
+  ]);
 });
 
 test('--limit lists the end of what the log would list', async (context) => {

@@ -3,13 +3,19 @@ import type { LogFlags } from '../../src/cli/history/history-flags.ts';
 import { SummaryCommands } from '../../src/cli/history/summary-commands.ts';
 import { conclusionsJson } from '../../src/cli/history/summary-json.ts';
 import { conclusionLines } from '../../src/cli/history/summary-text.ts';
-import { create, gone, many, put, type Step, summarise } from '../undo/history/steps.ts';
+import type { Conclusions } from '../../src/undo/summary/summary.ts';
+import { create, gone, many, put, readLate, type Step, summarise } from '../undo/history/steps.ts';
 import { at, encrypted, object, terminating } from '../undo/kube-values.ts';
+import { expectOneScreen, verbosely } from './one-screen.ts';
 
 const COMMANDS = new SummaryCommands({ archive: '/a', to: 'head' } as LogFlags, ['/registry'], {});
 
+const render = (conclusions: Conclusions): string =>
+  conclusionLines(conclusions, COMMANDS, ['/registry']).join('\n');
+
 async function textOf(steps: readonly Step[], from = 0): Promise<string> {
-  return conclusionLines(await summarise(steps, from), COMMANDS, ['/registry']).join('\n');
+  const conclusions = await summarise(steps, from);
+  return verbosely(() => render(conclusions));
 }
 
 /** The arguments of the proposed commands. */
@@ -24,6 +30,49 @@ const podEnds = (second: number, name: string): Step[] => [
   put(second, `pods/shop/${name}`, terminating(name, ['apps/v1 ReplicaSet/web-1'])),
   gone(second, `pods/shop/${name}`),
 ];
+
+describe('without --verbose', () => {
+  const BUSY_HOUR = many(12, String).flatMap((n) => [
+    gone(60 * Number(n), `configmaps/team-${n}/old`),
+    put(60 * Number(n) + 20, `secrets/team-${n}/db`, encrypted('new')),
+    create(60 * Number(n) + 30, `configmaps/team-${n}/new`, object('new')),
+    ...podEnds(60 * Number(n) + 40, `web-1-${n}`),
+  ]);
+  const CONTENTS = ['secrets', 'configmaps', 'deployments'].flatMap((resource) =>
+    many(20, (n) => `${resource}/bank/app-${n}`).map((path) => gone(901, path)),
+  );
+  const MARK = put(900, 'namespaces/bank', terminating('bank'));
+  const screenOf = async (steps: readonly Step[]): Promise<string> =>
+    `${render(await summarise(steps))}\nThe archive ends at revision 999.`;
+
+  test('a deleted namespace comes first, on one screen that counts what it leaves out', async () => {
+    const text = await screenOf([...BUSY_HOUR, MARK, ...CONTENTS, gone(902, 'namespaces/bank')]);
+
+    expectOneScreen(text);
+    expect(text).toMatch(
+      /^The largest deletions:\n\(--verbose lists \d+ more deletions.\)\n\n {2}61 keys: namespace bank\n/,
+    );
+    expect(text).toMatch(/--verbose lists 9 more edits.*secret\/team-11\/db.*\nThe archive ends/s);
+  });
+
+  test('a deletion that can be stopped is shown, whatever else has happened', async () => {
+    const text = await screenOf([...BUSY_HOUR, MARK, ...CONTENTS]);
+
+    expectOneScreen(text);
+    expect(text.match(/backup undo \S+ \S+/)?.[0]).toBe('backup undo --namespace bank');
+  });
+
+  test('routine deletions are shown if nothing else has happened', async () => {
+    expect(await screenOf(podEnds(0, 'web-1-x'))).toContain('(routine)');
+  });
+
+  test('deletions that were archived late may belong together', async () => {
+    const deletions = [gone(0, 'secrets/red/a'), gone(1, 'secrets/blue/a')];
+
+    expect(await screenOf(readLate(0, 600, deletions))).toContain('archived late');
+    expect(await screenOf(deletions)).not.toContain('archived late');
+  });
+});
 
 describe('bursts', () => {
   const ADD_ON = [gone(0, 'clusterroles/a'), gone(1, 'secrets/shop/a'), gone(3, 'priorityclasses/a')];
@@ -223,7 +272,7 @@ describe('edits', () => {
       create(0, path, claim('', 'kubectl')),
       put(1, path, claim('disk', 'kubectl', 'kube-controller-manager')),
     ]);
-    expect(text).toMatch(/The latest creations:\n\n {2}persistentvolumeclaim shop\/data at .*, revision 2$/);
+    expect(text).toMatch(/The latest creations:\n\n {2}persistentvolumeclaim shop\/data at .*, revision 2$/m);
     expect(text).not.toContain('backup undo');
   });
 

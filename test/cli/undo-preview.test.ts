@@ -5,6 +5,7 @@ import type { UndoRequest } from '../../src/undo/request.ts';
 import { at, boundTo, object } from '../undo/kube-values.ts';
 import type { MemoryCluster } from '../undo/memory-cluster.ts';
 import { ALL, below, shopWith } from '../undo/shop.ts';
+import { expectOneScreen } from './one-screen.ts';
 
 const SHOP = { kind: 'namespace', text: 'shop', etcdPrefix: undefined } as const;
 
@@ -40,17 +41,35 @@ test('a preview names each object without an owner, counts the rest, and has no 
   const text = await preview(cluster, { scope: SHOP, to: cluster.delete('shop') });
 
   expect(text.match(/configmap shop\/c\d+/g)).toHaveLength(30);
-  expect(text.slice(text.indexOf('      1  deployment'))).toBe(
+  expect(text).toMatch(
+    /^ {5}33 {2}configmap shop\/c0,.*deployment shop\/web,\s+namespace shop,\s+secret shop\/db$/ms,
+  );
+  expect(text.slice(text.indexOf('      1  with an owner'))).toBe(
     [
-      '      1  deployment shop/web',
-      '      1  namespace shop',
-      '      1  secret shop/db',
       '      1  with an owner: 1 replicaset',
       '    120  events',
       '1 key: left to their controllers, such as pods that are made anew',
       'To see every key, add --list.\n',
     ].join('\n'),
   );
+});
+
+test('the preview for the namespace of an application fits one screen, with its question', async () => {
+  const kinds = ['configmaps', 'secrets', 'serviceaccounts', 'deployments', 'roles', 'rolebindings'];
+  const parts = kinds.flatMap((kind) => ['api', 'web', 'worker'].map((name) => [kind, name] as const));
+  const cluster = await shopWith({
+    ...Object.fromEntries(parts.map(([kind, name]) => [`${kind}/shop/${name}`, object(name)])),
+    ...numbered(120, (n) => [`events/shop/e${n}`, object(`e${n}`)]),
+    'replicasets/shop/web-1': object('web-1', ['apps/v1 Deployment/web']),
+    'pods/shop/web-1-x': object('x', ['apps/v1 ReplicaSet/web-1']),
+    'persistentvolumeclaims/shop/data': object('data', [], { spec: { volumeName: 'disk' } }),
+    'jobs/shop/import': object('import'),
+  });
+  const text = await preview(cluster, { scope: SHOP, to: cluster.delete('shop') });
+
+  expectOneScreen(`${text}\nWrite 142 of these keys now? [y/N]`);
+  for (const [kind, name] of parts) expect(text).toContain(`${kind.slice(0, -1)} shop/${name}`);
+  expect(text).toContain('will RUN AGAIN:\n    job shop/import');
 });
 
 test('the whole list has every key, as text and as JSON', async () => {

@@ -51,7 +51,7 @@ test('the log, the summary and diff name the fields of an edit, and nothing that
   expect(await backup(`diff ${from} head --all`)).toContain('/events/');
   expect(await backup(`diff ${from} head --values`)).toContain('data.sale: no -> yes');
 
-  const summary = await backup(`log --summary --from ${from}`);
+  const summary = await backup(`log --summary --verbose --from ${from}`);
   expect(summary).toContain('kubectl-patch changed data.password');
 
   const unasked = [diff, summary, await backup('log --edits'), await backup('log --edits --json')];

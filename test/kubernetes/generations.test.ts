@@ -76,7 +76,7 @@ test('an operator that skips an observed generation does its work again, once', 
 
   expect((await runUndo(trial, command)).output).toContain('2 keys: already as they were');
   await trial.archived();
-  const summary = await runCli(['backup', 'log', '--summary', '--from', to], trial.environment);
+  const summary = await runCli(['backup', 'log', '--summary', '--verbose', '--from', to], trial.environment);
   expect(summary.stdout).toMatch(
     /default\/edited .*\(back to an earlier value\)\n.* changed spec\.percent\n\n.*\(undone already\)/,
   );

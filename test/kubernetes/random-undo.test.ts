@@ -81,7 +81,7 @@ test(`SEED=${SEED}: the proposed undo of ${JSON.stringify(accident)} does no dam
   const before = await versions();
 
   await archived();
-  const summary = await runCli(['backup', 'log', '--summary', '--from', from], environment);
+  const summary = await runCli(['backup', 'log', '--summary', '--verbose', '--from', from], environment);
   // The edits are those of others, who mean them.
   const [deletions = ''] = summary.stdout.split('The latest edits');
   const commands = [...deletions.matchAll(/^ {2}etcd-mesos (backup undo .*)$/gm)].map(

@@ -162,7 +162,10 @@ export async function stateOf(api: KubeClient, { path }: Located): Promise<objec
 export async function proposals(trial: UndoTrial, { name }: Tenant, from: string) {
   await trial.archived();
   const summarise = async (...more: readonly string[]): Promise<string> => {
-    const summary = await runCli(['backup', 'log', '--summary', '--from', from, ...more], trial.environment);
+    const summary = await runCli(
+      ['backup', 'log', '--summary', '--verbose', '--from', from, ...more],
+      trial.environment,
+    );
     expect(summary.code, summary.stderr).toBe(0);
     return summary.stdout;
   };

@@ -74,7 +74,9 @@ test.for(['SIGTERM', 'SIGKILL'] as const)(
       /^exit 0\nbetween \S+ and \S+ +3 .*good\nbetween \S+ and \S+ +4 .*bad\n/,
     );
     expect(await run(`${range} --json`)).toMatch(/"revision":"3","atMs":\d+,"earliestMs":\d+/);
-    expect(await run(`${range} --summary`)).toMatch(/Revisions 3 to 4 were written between \S+ and/);
+    expect(await run(`${range} --summary --verbose`)).toMatch(
+      /Revisions 3 to 4 were written between \S+ and/,
+    );
     expect(await run('backup list')).toMatch(/can be restored: .* to 4 \(between .* and /);
 
     const report = await run(`${restore} --to ${new Date().toISOString()}`);

@@ -4,11 +4,12 @@ import { etcdId } from '../../protocol/identifiers.ts';
 import { snapshotLocationKind } from '../../protocol/options/recovery-options.ts';
 import { bytesOfArgument } from '../../runtime/machine/argument-bytes.ts';
 import type { GivenScope } from '../../undo/history/history.ts';
-import { isNamespaced, type ObjectName, parseObjectName } from '../../undo/kubernetes/names.ts';
+import { isNamespaced, type ObjectName, parseKind, parseObjectName } from '../../undo/kubernetes/names.ts';
 import { addArchiveOptions, MOMENT, parseEpoch, parseMoment, WORK_DIR } from '../backup/archive-flags.ts';
 import { integerParser, parseNonEmpty, parsePath, parserOf } from '../common/option-values.ts';
 import { forReader } from '../common/reader.ts';
 import { addConnectionOptions } from '../common/scheduler-flags.ts';
+import { addVerboseOption } from '../common/verbose-option.ts';
 import { addFollowerExample } from '../help/follower-examples.ts';
 import { addGroup, SHARED_HEADINGS } from '../help/headings.ts';
 import { decryptionOption } from './decryption-flag.ts';
@@ -37,10 +38,15 @@ export function registerHistory(backup: Command): void {
       'A revision or a time such as "1h ago"; default: the start of the archive',
       parseMoment,
     )
+    .addOption(
+      new Option('--since <time>', 'The same as --from, also as a duration such as 1h')
+        .argParser(parseSince)
+        .conflicts('from'),
+    )
     .option('--to <moment>', MOMENT, parseMoment, 'head')
     .option(
       '--summary',
-      'Count the changes by time and prefix, and show the largest deletions and the latest edits',
+      'Show the largest deletions and the latest edits, and with --verbose count the changes by time and prefix',
     )
     .addOption(
       new Option(
@@ -54,17 +60,20 @@ export function registerHistory(backup: Command): void {
         .conflicts('summary'),
     )
     .addOption(new Option('--values', VALUES).conflicts('summary'))
-    .addOption(decryptionOption())
-    .action(async (key: Buffer | undefined, flags: LogFlags) => {
-      await (await import('./log.ts')).printLog(scopeOf(log, key, flags) ?? everything(flags), flags);
-    });
+    .addOption(decryptionOption());
+  addVerboseOption(log).action(
+    async (key: Buffer | undefined, { since, ...typed }: LogFlags & { since?: string }) => {
+      const flags = since === undefined ? typed : { ...typed, from: since };
+      await (await import('./log.ts')).printLog(readScopeOf(log, key, flags) ?? everything(flags), flags);
+    },
+  );
   registerUndo(addSnapshot(addWorkDir(addScope(backup.command('undo')))));
   const get = addFollowerExample(addSnapshot(addWorkDir(addScope(backup.command('get')))), 'get')
     .description('Print keys or Kubernetes objects as they were at some moment, as etcdctl or kubectl does')
     .option('--at <moment>', MOMENT, parseMoment, 'head');
   addObjectFormats(addKeyFormats(get)).action(async (key: Buffer | undefined, flags: GetFlags) => {
     const scope =
-      scopeOf(get, key, flags) ?? get.error('error: specify a key, --prefix, --namespace or --object');
+      readScopeOf(get, key, flags) ?? get.error('error: specify a key, --prefix, --namespace or --object');
     if (flags.output === undefined) await (await import('./get.ts')).printKeys(scope, flags);
     else await (await import('./get-objects.ts')).printObjects(scope, flags.output, flags);
   });
@@ -81,7 +90,7 @@ export function registerHistory(backup: Command): void {
     .addOption(decryptionOption())
     .action(async (from: string, to: string, key: Buffer | undefined, flags: DiffFlags) => {
       await (await import('./diff.ts')).printDiff(
-        scopeOf(diff, key, flags) ?? everything(flags),
+        readScopeOf(diff, key, flags) ?? everything(flags),
         [from, to],
         flags,
       );
@@ -152,6 +161,7 @@ function registerUndo(undo: Command): void {
     .addOption(decryptionOption())
     .addOption(new Option('--dry-run', 'Show the preview, and change nothing').conflicts('yes'))
     .option('--yes', 'Do not ask for confirmation');
+  addVerboseOption(undo);
   addGroup(undo, 'Changing more:', () =>
     undo
       .option('--cascade', 'Also select the Kubernetes objects that depend on the selected ones')
@@ -258,6 +268,17 @@ const addWorkDir = (command: Command): Command =>
 
 const everything = ({ etcdPrefix }: HistoryFlags): GivenScope => ({ kind: 'prefix', text: '', etcdPrefix });
 
+/** A command that only reads also takes a kind, as in `kubectl get deploy -n shop`. */
+function readScopeOf(command: Command, key: Buffer | undefined, flags: HistoryFlags): GivenScope | null {
+  const { namespace, object, etcdPrefix } = flags;
+  const objectKind = namespace === undefined || object !== undefined ? null : parseKind(String(key ?? ''));
+  if (namespace === undefined || objectKind === null) return scopeOf(command, key, flags);
+
+  if (isNamespaced({ kind: objectKind }) === false)
+    command.error(`error: ${objectKind} is a cluster-wide kind. Write --object ${objectKind}/NAME`);
+  return { kind: 'namespace', text: namespace, objectKind, etcdPrefix };
+}
+
 /** Returns `null` if the command line selects nothing. */
 function scopeOf(command: Command, key: Buffer | undefined, flags: HistoryFlags): GivenScope | null {
   const { prefix, namespace, etcdPrefix } = flags;
@@ -273,7 +294,7 @@ function scopeOf(command: Command, key: Buffer | undefined, flags: HistoryFlags)
     return { kind: 'object', names: [placeObject(command, named, namespace ?? null)], etcdPrefix };
 
   if (key !== undefined && (namespace !== undefined || prefix instanceof Buffer))
-    command.error('error: specify only one of a key, a prefix and a namespace');
+    command.error('error: specify only one of a key, a prefix and a namespace. An object is KIND/NAME');
   if (namespace !== undefined) return { kind: 'namespace', text: namespace, etcdPrefix };
   if (prefix instanceof Buffer) return { kind: 'prefix', text: prefix, etcdPrefix };
   if (key === undefined) return prefix === undefined ? null : command.error('error: --prefix needs a prefix');
@@ -307,6 +328,12 @@ function parseObject(text: string, earlier: readonly ObjectName[] = []): readonl
   if (name === null)
     throw new InvalidArgumentError('It must be KIND/NAME or KIND/NAMESPACE/NAME, such as secret/shop/db.');
   return [...earlier, name];
+}
+
+function parseSince(text: string): string {
+  const relative = `${text} ago`;
+  const moment = parseMoment(relative);
+  return moment === relative ? parseMoment(text) : moment;
 }
 
 export function parseKey(text: string): Buffer {

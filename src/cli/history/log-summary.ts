@@ -3,6 +3,7 @@ import { timeOfRevision } from '../../backup/restore/ancestry.ts';
 import { timeText, writeTimeText } from '../../backup/restore/restore-target.ts';
 import { DAY_MS, formatDuration, MINUTE_MS } from '../../base/duration.ts';
 import { readStoredFollowOptions } from '../../runtime/follower/follower-config.ts';
+import { details } from '../../runtime/log/details.ts';
 import { type HistoryItem, historyUpTo, type Period } from '../../undo/history/changes.ts';
 import type { FoundScope, History } from '../../undo/history/history.ts';
 import { type EditMeans, withDetails } from '../../undo/summary/read-edits.ts';
@@ -126,7 +127,7 @@ async function* jsonOf(
 function unwatchedText(fromMs: number, { toMs, first, last }: UnwatchedSpan): string {
   return (
     `-- Revisions ${first} to ${last} were written ${writeTimeText({ earliestMs: fromMs, atMs: toMs })},\n` +
-    '-- and archived late. None is missing, but deletions that belong together may be listed one by one.\n'
+    '-- and archived late. None is missing.\n'
   );
 }
 
@@ -140,25 +141,36 @@ async function* linesOf(
   },
 ): AsyncGenerator<string> {
   const { commands, etcdPrefixes, lacksEndpoints } = options;
-  const line = (time: string, counts: readonly (string | number)[], keys: string): string =>
-    `${time.padEnd(17)}${counts.map((count) => String(count).padStart(9)).join('')}  ${keys}\n`;
-  yield line(`${formatDuration(intervalMs)} from`, ['created', 'changed', 'deleted'], 'keys');
+  yield* details([
+    tableLine(`${formatDuration(intervalMs)} from`, ['created', 'changed', 'deleted'], 'keys'),
+  ]);
 
   for await (const row of rows) {
-    if (row.kind === 'interval') {
-      const shown = row.tallies.length > LINES_MAX + 1 ? LINES_MAX : row.tallies.length;
-      if (row.unwatched !== undefined) yield unwatchedText(row.fromMs, row.unwatched);
-      const time = row.unwatched === undefined ? `${timeText(row.fromMs).slice(0, 16)}Z` : '';
-      for (const [at, { group, created, changed, deleted }] of row.tallies.slice(0, shown).entries())
-        yield line(at === 0 ? time : '', [created, changed, deleted], groupText(group, etcdPrefixes));
-      const rest = row.tallies.slice(shown);
-      const sums = (['created', 'changed', 'deleted'] as const).map((change) =>
-        rest.reduce((sum, each) => sum + each[change], 0),
-      );
-      if (rest.length > 0) yield line('', sums, `in ${rest.length} other places`);
-    } else if (row.kind === 'conclusions') {
-      yield textOf(conclusionLines(row, commands, etcdPrefixes));
+    if (row.kind === 'interval') yield* details(intervalLines(row, etcdPrefixes));
+    else if (row.kind === 'conclusions') {
+      yield textOf([...details(['']), ...conclusionLines(row, commands, etcdPrefixes)]);
       if (lacksEndpoints && row.accidents.length + row.edits.length > 0) yield `\n${NO_SCHEDULER}\n`;
     } else yield breakText(row);
   }
 }
+
+function intervalLines({ tallies, unwatched, fromMs }: Interval, etcdPrefixes: readonly string[]): string[] {
+  const shown = tallies.length > LINES_MAX + 1 ? LINES_MAX : tallies.length;
+  const time = unwatched === undefined ? `${timeText(fromMs).slice(0, 16)}Z` : '';
+  const lines = tallies
+    .slice(0, shown)
+    .map(({ group, created, changed, deleted }, at) =>
+      tableLine(at === 0 ? time : '', [created, changed, deleted], groupText(group, etcdPrefixes)),
+    );
+
+  const rest = tallies.slice(shown);
+  const sums = (['created', 'changed', 'deleted'] as const).map((change) =>
+    rest.reduce((sum, each) => sum + each[change], 0),
+  );
+  if (rest.length > 0) lines.push(tableLine('', sums, `in ${rest.length} other places`));
+
+  return unwatched === undefined ? lines : [unwatchedText(fromMs, unwatched), ...lines];
+}
+
+const tableLine = (time: string, counts: readonly (string | number)[], keys: string): string =>
+  `${time.padEnd(17)}${counts.map((count) => String(count).padStart(9)).join('')}  ${keys}\n`;

@@ -1,14 +1,15 @@
 import { isUtf8 } from 'node:buffer';
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
+import { wantsDetails } from '../../runtime/log/details.ts';
 import type { ObjectKey } from '../../undo/kubernetes/keys.ts';
 import { findKind } from '../../undo/kubernetes/kinds.ts';
 import { keyText, objectText } from '../../undo/kubernetes/names.ts';
 import { hasOwner, type KubeObject } from '../../undo/kubernetes/objects.ts';
-import { COLUMNS } from '../common/text-layout.ts';
 
 /* Lists of Kubernetes' objects, in kubectl's words. */
 
+export const SCREEN_COLUMNS = 100;
 const COUNT_COLUMNS = 7;
 
 /** A key as people read it: the name of its object, if it has one. */
@@ -27,14 +28,16 @@ export function countKinds(objects: readonly ObjectKey[]): string[] {
   });
 }
 
-/** For each kind, the number of its objects and their names. */
+/** The number of the objects and their names, kind after kind. With `--verbose`, each kind has a row. */
 export function namesByKind(objects: readonly ObjectKey[], namesMax: number): string[] {
   const kinds = [...Map.groupBy(objects, ({ resource }) => resource).values()];
-  return kinds.flatMap((all) => {
+  const namesOf = (all: readonly ObjectKey[]): string[] => {
     const names = all.slice(0, namesMax).map((object) => printable(objectText(object)));
-    if (all.length > namesMax) names.push(`and ${all.length - namesMax} more`);
-    return countedRow(all.length, names);
-  });
+    return all.length > namesMax ? [...names, `and ${all.length - namesMax} more`] : names;
+  };
+
+  if (wantsDetails()) return kinds.flatMap((all) => countedRow(all.length, namesOf(all)));
+  return objects.length === 0 ? [] : countedRow(objects.length, kinds.flatMap(namesOf));
 }
 
 /** Names the objects that have no owner, and counts the others. */
@@ -60,7 +63,7 @@ function countedRow(count: number, items: readonly string[]): string[] {
 
   for (const [at, item] of items.entries()) {
     if (at === 0) line += `  ${item}`;
-    else if (line.length + item.length + 3 <= COLUMNS) line += `, ${item}`;
+    else if (line.length + item.length + 3 <= SCREEN_COLUMNS) line += `, ${item}`;
     else {
       lines.push(`${line},`);
       line = `${' '.repeat(COUNT_COLUMNS)}  ${item}`;

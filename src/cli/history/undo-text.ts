@@ -2,6 +2,7 @@ import { statusLine } from '../../assessment/phrase.ts';
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
 import { quote } from '../../base/shell-quote.ts';
+import { wantsDetails } from '../../runtime/log/details.ts';
 import type { Scope } from '../../undo/history/selection.ts';
 import type { KeyCount } from '../../undo/key-counts.ts';
 import {
@@ -155,6 +156,8 @@ function treatmentLines({ plan, etcdPrefixes, whyOnlyMissing }: PreparedUndo, fl
   for (const treatment of Object.keys(texts) as Treatment[]) {
     const found = plan.treatments.get(treatment);
     if (found === undefined) continue;
+    if (treatment === 'same' && plan.count > 0 && !wantsDetails()) continue;
+
     lines.push(`${countOf(found.count, 'key')}: ${texts[treatment]}`);
     if (treatment === 'same' || treatment === 'unsafe' || (treatment === 'controlled' && !flags.list))
       continue;

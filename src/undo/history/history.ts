@@ -18,6 +18,8 @@ export type ScopeArguments =
 export type GivenScope = ScopeArguments & {
   /** If absent, the prefix is looked for in the archive. */
   readonly etcdPrefix: string | undefined;
+  /** Narrows a namespace to one kind. */
+  readonly objectKind?: string;
 };
 
 export interface FoundScope {
@@ -91,11 +93,11 @@ export async function resolveScope(
   return { scope, selection: selectionOf(scope), etcdPrefixes: [etcdPrefix, ...others] };
 }
 
-function scopeBelow(etcdPrefix: string, given: ScopeArguments): Scope {
+function scopeBelow(etcdPrefix: string, given: GivenScope): Scope {
   if (given.kind === 'object') return { kind: 'object', names: given.names, etcdPrefix };
 
-  const { kind, text } = given;
-  return kind === 'namespace' ? { kind, text: String(text), etcdPrefix } : { kind, text };
+  const { kind, text, objectKind } = given;
+  return kind === 'namespace' ? { kind, text: String(text), etcdPrefix, objectKind } : { kind, text };
 }
 
 /** Reads the selected keys at two points. If the log leads from one to the other, it leaves out those not written between. */

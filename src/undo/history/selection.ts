@@ -1,10 +1,16 @@
 import { etcdPrefixIn, objectKeyOf } from '../kubernetes/keys.ts';
-import { keyOfName, matchNames, type ObjectName } from '../kubernetes/names.ts';
+import { isSpellingOf, keyOfName, matchNames, type ObjectName } from '../kubernetes/names.ts';
 
 /** The keys that a command works on. An empty prefix selects all keys. */
 export type Scope =
   | { readonly kind: 'key' | 'prefix'; readonly text: string | Buffer }
-  | { readonly kind: 'namespace'; readonly text: string; readonly etcdPrefix: string }
+  | {
+      readonly kind: 'namespace';
+      readonly text: string;
+      readonly etcdPrefix: string;
+      /** Selects only the objects of this kind, as kubectl spells it. */
+      readonly objectKind?: string | undefined;
+    }
   | { readonly kind: 'object'; readonly names: readonly ObjectName[]; readonly etcdPrefix: string };
 
 export interface Selection {
@@ -36,13 +42,13 @@ export function selectionOf(scope: Scope): Selection {
   if (scope.kind !== 'namespace') return withKey(bytes);
   const all = withPrefix(Buffer.from(`${scope.etcdPrefix}/`));
   const prefixes = [scope.etcdPrefix];
-  return {
-    ...all,
-    has: testOfObjects(
-      (key) => key.includes(bytes) && objectKeyOf(key, prefixes)?.namespace === scope.text,
-      [scope.text],
-    ),
+  const { text, objectKind } = scope;
+  const has = (key: Buffer): boolean => {
+    const object = key.includes(bytes) ? objectKeyOf(key, prefixes) : null;
+    if (object?.namespace !== text) return false;
+    return objectKind === undefined || isSpellingOf(objectKind, object.resource);
   };
+  return { ...all, has: testOfObjects(has, [text]) };
 }
 
 /** Leaves out the keys that fail a further test. */

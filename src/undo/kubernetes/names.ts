@@ -9,6 +9,7 @@ export interface ObjectName {
   readonly name: string;
 }
 
+const KIND = /^[a-z][a-z\d.-]*$/i;
 const NAME = /^([a-z][a-z\d.-]*)[/ ](?:([a-z\d-]+)\/)?([^/]+)$/i;
 const BUILT_IN_GROUP =
   /^(v\d\w*\.?)?(|apps|batch|policy|autoscaling|(?!.*(gateway|snapshot))[a-z.]+\.k8s\.io)$/;
@@ -20,8 +21,11 @@ export function parseObjectName(text: string): ObjectName | null {
   return { kind: kind.toLowerCase(), namespace, name };
 }
 
+/** Takes the kind alone. Returns `null` for anything else. */
+export const parseKind = (text: string): string | null => (KIND.test(text) ? text.toLowerCase() : null);
+
 /** Returns `null` for a custom resource, where only the definition could tell. */
-export function isNamespaced({ kind }: ObjectName): boolean | null {
+export function isNamespaced({ kind }: Pick<ObjectName, 'kind'>): boolean | null {
   return findOwnKind(kind)?.isNamespaced ?? null;
 }
 
@@ -77,7 +81,7 @@ function findOwnKind(kind: string): ReturnType<typeof findBuiltIn> {
   return builtIn?.isStable === true ? builtIn : undefined;
 }
 
-function isSpellingOf(kind: string, resource: string): boolean {
+export function isSpellingOf(kind: string, resource: string): boolean {
   const own = findOwnKind(kind);
   if (own !== undefined) return own.resource === resource;
 
