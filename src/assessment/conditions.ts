@@ -60,9 +60,12 @@ function quorumConditions(view: PublishedView): readonly Condition[] {
   const serving = servingVotersOf(view.health);
   if (state === 'unknown' || state === 'quorum-lost' || serving <= voters - serving)
     return [{ code: 'quorum-unconfirmed', message }];
-  if (healthyVoters < Math.max(voters, view.size))
-    return [{ code: 'voters-missing', message: `${message}, ${view.size} configured` }];
-  return when(view.size === 1, 'single-member', 'the cluster survives no failure of its only member');
+  // A member that was never there is not missed. Its own code says what it waits for.
+  const { size, scaling } = view;
+  const isGrowing = scaling !== null && scaling.from > 1 && scaling.from < size;
+  if (healthyVoters < Math.max(voters, isGrowing ? scaling.from : size))
+    return [{ code: 'voters-missing', message: `${message}, ${size} configured` }];
+  return when(size === 1, 'single-member', 'the cluster survives no failure of its only member');
 }
 
 export const alarmsOf = ({ members }: PublishedView): readonly string[] => [

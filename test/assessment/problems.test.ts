@@ -48,3 +48,19 @@ test('the command line accepts the next command of every problem', async () => {
     expect(action, line).toHaveBeenCalledOnce();
   }
 });
+
+test.for([
+  { from: 3, voters: 4, healthyVoters: 4, isMissing: false },
+  { from: 3, voters: 4, healthyVoters: 3, isMissing: true },
+  { from: 3, voters: 2, healthyVoters: 2, isMissing: true },
+  { from: 1, voters: 2, healthyVoters: 2, isMissing: true },
+])('from $from members to 5, $healthyVoters of $voters voters are too few: $isMissing', (given) => {
+  const { from, voters, healthyVoters, isMissing } = given;
+  const view = sampleView({
+    size: 5,
+    scaling: { from, by: 'root', atMs: 1 },
+    health: { state: 'degraded', voters, healthyVoters, leader: null },
+  });
+
+  expect(assess(view).problems.some(({ code }) => code === 'voters-missing')).toBe(isMissing);
+});
