@@ -95,7 +95,7 @@ async function removesToken(
     expect(refusal).toContain('still apply: roles on');
     succeeded(await copyAsPrinted(refusal, agent));
   }
-  expect(succeeded(await start())).toContain('roles has changed');
+  succeeded(await start());
   expect(failed(await attempt(asBob))).toContain('token is wrong');
 }
 

@@ -66,6 +66,15 @@ test('a cluster loses no write from its install by the last release to its unins
   await followAdvice(growth);
   await writer.expectProgress();
 
+  const schedulerProcess = (): Promise<string> => run('systemctl show --property MainPID etcd-mesos-etcd');
+  const beforeToken = await schedulerProcess();
+  await run('openssl rand -hex 32 >eve.token; echo "$(cat eve.token) eve operate" >>etcd/roles');
+  expect(succeeded(await start())).toMatch(
+    /picks this up as it runs:\n.*roles has changed\n.*eve .* is added/,
+  );
+  await run('etcd-mesos backup now --config etcd --token-file eve.token');
+  expect(await schedulerProcess()).toBe(beforeToken);
+
   // The options go back, and the token that was removed with them does not.
   const asBob = 'etcd-mesos backup now --config etcd --token-file bob.token';
   await run(`${asBob}; sed -i '/ bob /d' etcd/roles`);

@@ -15,12 +15,15 @@ export function unlessRefused(plan: Plan | SetupError): Plan {
 }
 
 function summaryOf({ service, reasons }: Plan): readonly string[] {
+  const { name, notes, live = [] } = service;
+  let heading = `No restart of ${name}: nothing differs.`;
+  if (live.length > 0) heading = `No restart of ${name}, which picks this up as it runs:`;
+  if (reasons.length > 0) heading = `Start or restart ${name}:`;
+
   return [
-    ...service.notes.map((note) => `warning: ${note}`),
-    reasons.length === 0
-      ? `No restart of ${service.name}: nothing differs.`
-      : `Start or restart ${service.name}:`,
-    ...describeDifferences(reasons).map((reason) => `  ${reason}`),
+    ...notes.map((note) => `warning: ${note}`),
+    heading,
+    ...describeDifferences([...reasons, ...live]).map((difference) => `  ${difference}`),
   ];
 }
 

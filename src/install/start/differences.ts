@@ -2,6 +2,9 @@ import path from 'node:path';
 import { describeChange } from './changes.ts';
 import type { Difference } from './platform.ts';
 
+/** A scheduler reads this file for each request, so it needs no restart for it. */
+export const LIVE_FILE_OPTION = 'api-roles-file';
+
 /** @param file `undefined` for an option that is not set */
 export function hasChangedFile(differences: readonly Difference[], file: string | undefined): boolean {
   if (file === undefined) return false;

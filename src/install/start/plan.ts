@@ -14,7 +14,7 @@ import { EXIT } from '../../runtime/exit-code.ts';
 import { SetupError } from '../setup/setup.ts';
 import { mustNotReturn } from './classify-change.ts';
 import { switchProblems } from './closing.ts';
-import { hasChangedFile } from './differences.ts';
+import { hasChangedFile, LIVE_FILE_OPTION } from './differences.ts';
 import { backupsInTheWay, beginsAfterUninstall, WAYS_PAST_BACKUPS } from './old-backups.ts';
 import { adviceIfBare, anotherCluster, isIntruder, twinError, whyAnotherCluster } from './ownership.ts';
 import { withFallback } from './plan-fallback.ts';
@@ -346,7 +346,8 @@ export function differencesOf(
   for (const [, files] of filesByHost(answer)) {
     for (const [option, { name, atStart, now }] of Object.entries(files)) {
       const own = wanted.digests[option];
-      if (atStart !== (own?.digest ?? now)) differences.push({ kind: 'file', name: own?.name ?? name });
+      const inUse = option === LIVE_FILE_OPTION ? now : atStart;
+      if (inUse !== (own?.digest ?? now)) differences.push({ kind: 'file', name: own?.name ?? name });
     }
   }
   return differences;
@@ -360,7 +361,9 @@ function restartReasons({ wanted, service, sighting }: Observation): readonly Di
   if (sighting.state !== 'answers') return [{ kind: sighting.state }];
   if (sighting.view.uninstall?.done === true) return [{ kind: 'uninstalled' }];
 
-  const reasons = [...differencesOf(wanted, service, sighting)];
+  const reasons = differencesOf(wanted, service, sighting).filter(
+    (one) => one.kind !== 'file' || !hasChangedFile(service.live ?? [], one.name),
+  );
   // Such a scheduler would wait forever.
   if (livingWriterIn(sighting.view) !== undefined) reasons.push({ kind: 'living-writer' });
   return reasons;

@@ -73,6 +73,8 @@ export interface Service {
   readonly changes: readonly ServiceChange[];
   /** Other differences that a running process does not pick up. */
   readonly outdated: readonly Difference[];
+  /** The differences that it picks up once `prepare` has run. */
+  readonly live?: readonly Difference[];
   /** Why the new process could not run. */
   readonly problems: readonly string[];
   readonly notes: readonly string[];

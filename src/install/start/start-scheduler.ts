@@ -12,6 +12,9 @@ import { apply } from './steps.ts';
 import { awaitServing } from './verify.ts';
 import type { Waiter } from './waiting.ts';
 
+/** A scheduler looks at its files every second. */
+const NOTICE_MS_MAX = 15_000;
+
 export interface SchedulerRequest extends Consent {
   /** `--yes` */
   readonly isConfirmed: boolean;
@@ -42,6 +45,12 @@ export async function startScheduler(
     if (refusal !== null) throw refusal;
     if (answer.view.mesos.subscribed) await apply(pending.splice(0), waiter);
   };
+  let noticedByMs: number | null = null;
+  const isBehind = (answer: Answer): boolean => {
+    noticedByMs ??= waiter.clock.monotonicMs() + NOTICE_MS_MAX;
+    const mayNotice = !restarts && waiter.clock.monotonicMs() < noticedByMs;
+    return mayNotice && differencesOf(wanted, service, answer).length > 0;
+  };
   const waiting = {
     directory: wanted.directory,
     isConfirmed: request.isConfirmed,
@@ -49,7 +58,8 @@ export async function startScheduler(
   };
   const answer = await carryOut(
     plan,
-    (values) => awaitServing(platform, values === 'new' ? { ...waiting, onAnswer } : waiting, waiter),
+    (values) =>
+      awaitServing(platform, values === 'new' ? { ...waiting, onAnswer, isBehind } : waiting, waiter),
     waiter,
     (exit, isDown) => adviceAfter(seen, exit, isDown),
   );

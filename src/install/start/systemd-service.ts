@@ -12,6 +12,7 @@ import { jsonText } from '../setup/setup.ts';
 import { homeOf, oneStartFileOf, type Unit, unitFileOf } from '../setup/systemd.ts';
 import { changesBetween } from './changes.ts';
 import { classifyFileChange } from './classify-change.ts';
+import { hasChangedFile, LIVE_FILE_OPTION } from './differences.ts';
 import type { Difference, Service, Settings, Step } from './platform.ts';
 import { run } from './programs.ts';
 import { commandStep, removeStep, when, writeStep } from './steps.ts';
@@ -96,10 +97,9 @@ export async function inspectService(wanted: Installation, waiter: Waiter): Prom
   });
   const problems = [...access.problems, ...fitted.problems];
 
-  const outdated = [
-    ...files.changed.map((name): Difference => ({ kind: 'file', name })),
-    ...files.tokenChanges,
-  ];
+  const ofFiles = files.changed.map((name): Difference => ({ kind: 'file', name }));
+  const isLive = (difference: Difference): boolean => hasChangedFile([difference], values[LIVE_FILE_OPTION]);
+  const outdated = ofFiles.filter((difference) => !isLive(difference));
   if (installed !== null && isUnitNew && unit.role === 'scheduler') outdated.push({ kind: 'unit' });
   // The running process could not read the files of its successor.
   if (hasOtherOwner && hasOtherProcess) outdated.push({ kind: 'user', user: account.user });
@@ -127,6 +127,7 @@ export async function inspectService(wanted: Installation, waiter: Waiter): Prom
     name: service,
     changes: changes.map(classifyFileChange),
     outdated: existsSync(mark) ? [...outdated, { kind: 'interrupted' }] : outdated,
+    live: [...ofFiles.filter(isLive), ...files.tokenChanges],
     problems: fitted.isForeseeable ? problems : [],
     notes: [...(fitted.isForeseeable ? [] : problems), ...access.notes, ...files.notes, ...fitted.notes],
     prepare: [

@@ -32,6 +32,8 @@ export interface Waiting {
   /** A new scheduler exits unless a master accepts it. */
   readonly needsMaster: boolean;
   readonly onAnswer?: (answer: Answer) => Promise<void>;
+  /** Whether the scheduler has yet to notice a file. */
+  readonly isBehind?: (answer: Answer) => boolean;
 }
 
 /** Shows what the scheduler waits for, and passes its questions on. Rejects after a timeout. */
@@ -67,6 +69,10 @@ export async function awaitServing(
       continue;
     }
     assertMayServe(view);
+    if (waiting.isBehind?.(sighting) === true) {
+      show(['for the scheduler to read its new files']);
+      continue;
+    }
     if (view.health.state === 'degraded') degradedAtMs ??= clock.monotonicMs();
     const hasWaited = degradedAtMs !== null && clock.monotonicMs() - degradedAtMs > DEGRADED_MS_MAX;
     if (serves(view, hasWaited) && (view.mesos.subscribed || !waiting.needsMaster)) return sighting;

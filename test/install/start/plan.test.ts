@@ -163,6 +163,11 @@ describe('a bare scheduler', () => {
 describe('a scheduler', () => {
   test.for<[string, Case]>([
     ['nothing differs', { sighting: answer(roles('new', 'new')) }],
+    ['its agent has the new roles', { ...ON_AGENTS, sighting: answer(roles('old', 'new')) }],
+    [
+      'it gets the new roles',
+      { live: [{ kind: 'file', name: 'roles' }], sighting: answer(roles('old', 'old')) },
+    ],
     ['it is only silent', { sighting: SILENT }],
     ['it watches the backups', { sighting: blockedBy('archive-watched', 'watching') }],
     ['its image has another build', { build: null, sighting: answer({}, { build: 'older' }) }],
@@ -178,7 +183,6 @@ describe('a scheduler', () => {
     ['etcd-mesos: older → this', { sighting: answer({}, { build: 'older' }) }],
     ['etcd has changed', { sighting: answer({ 'etcd-binary': { name: 'etcd', atStart: 'a', now: 'b' } }) }],
     ['roles has changed', { sighting: answer(roles('old', 'old')) }],
-    ['roles has changed', { ...ON_AGENTS, sighting: answer(roles('old', 'new')) }],
     ['roles has changed', { ...ON_AGENTS, sighting: answer(roles('old', 'old', 'former-name')) }],
     ['its unit has changed', { outdated: [{ kind: 'unit' }] }],
   ])('is restarted because %s', ([reason, given]) => {
