@@ -1,6 +1,7 @@
 import { type Command, CommanderError } from 'commander';
 import { hideCredentials } from '../base/hide-credentials.ts';
 import { printable } from '../base/printable-text.ts';
+import { wantDetails } from '../runtime/log/details.ts';
 import { markAsError } from '../runtime/log/journal.ts';
 import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 import { addCommands } from './add-commands.ts';
@@ -42,6 +43,7 @@ async function main(args: readonly string[]): Promise<void> {
     .addHelpText('after', '\nTo bring back deleted keys or Kubernetes objects, see backup undo --help.')
     .addHelpText('afterAll', ({ command }) => describePages(command))
     .exitOverride()
+    .hook('preAction', (_, command) => wantDetails(command.getOptionValue('verbose') === true))
     .hook('preAction', (_, command) => applyDirectory(command))
     .hook('preAction', (_, command) =>
       noteCircumstances({
