@@ -5,7 +5,15 @@ import type { PublishedMember, PublishedView } from '../protocol/api/view.ts';
 import { assess, type Problem, problemsAt } from './assess.ts';
 import { describePlan, needsAttention } from './conditions.ts';
 import { outageLines } from './outage-status.ts';
-import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
+import {
+  asDetail,
+  type Highlight,
+  highlight,
+  type Phrase,
+  type StatusLine,
+  statusLine,
+  type Tone,
+} from './phrase.ts';
 import { problemLine } from './problem-lines.ts';
 import { lastRecoveryLines, runningRecoveryLines } from './recovery-status.ts';
 import { tlsLines, urlForTokens } from './tls-status.ts';
@@ -73,16 +81,13 @@ export function summaryLines(view: PublishedView): readonly StatusLine[] {
     epoch === null
       ? 'not created yet'
       : `${epoch.clusterId ?? 'no ID yet'}, epoch ${epoch.number}, attempt ${epoch.attempt}, ${PHASES[epoch.phase]}`;
-  const timeout = formatDuration(mesos.failoverTimeoutMs);
+  const clusterLine = statusLine('cluster', cluster);
+  const failover = `Mesos kills the members if no scheduler is connected for ${formatDuration(mesos.failoverTimeoutMs)}`;
   return [
-    statusLine('cluster', cluster),
-    statusLine('framework', `${framework.id ?? 'no ID yet'}, generation ${framework.generation}`),
-    statusLine('scheduler', describeScheduler(view)),
-    statusLine(
-      'mesos',
-      subscriptionOf(view),
-      `; Mesos kills the members if no scheduler is connected for ${timeout}`,
-    ),
+    epoch?.phase === 'formed' ? asDetail(clusterLine) : clusterLine,
+    asDetail(statusLine('framework', `${framework.id ?? 'no ID yet'}, generation ${framework.generation}`)),
+    asDetail(statusLine('scheduler', describeScheduler(view))),
+    asDetail(statusLine('mesos', subscriptionOf(view), `; ${failover}`)),
     ...tlsLines(view.tls),
     ...lockoutLines(view),
     ...moveLines(view),

@@ -23,6 +23,8 @@ export interface StatusLine {
   /** `null` if the line is about the whole cluster. */
   readonly label: string | null;
   readonly phrase: Phrase;
+  /** The page shows such a line. A command does so only with `--verbose`, or if the line has bad news. */
+  readonly isDetail?: true;
 }
 
 export const highlight = (text: Message, tone: Tone): Highlight => ({ text, tone });
@@ -32,3 +34,4 @@ export const withoutTones = (phrase: Phrase): Message =>
   joinMessages(phrase.map((part) => (isHighlight(part) ? part.text : part)));
 export const plainText = (phrase: Phrase): string => String(withoutTones(phrase));
 export const statusLine = (label: string | null, ...phrase: Phrase): StatusLine => ({ label, phrase });
+export const asDetail = (line: StatusLine): StatusLine => ({ ...line, isDetail: true });

@@ -146,7 +146,7 @@ describe('a command that sends a request to the scheduler', () => {
     const failed = { name: 'kill-leader', place: 'live', outcome: 'failed', startedAtMs: 1 } as const;
     answerWith(sampleView({ drills: { running: null, latest: [failed] } }));
     const { code, stdout } = await runCli(['status', '--scheduler', url]);
-    expect([code, stdout]).toEqual([0, expect.stringContaining('warnings: drill-failed;')]);
+    expect([code, stdout]).toEqual([0, expect.stringContaining('not fully (drill-failed')]);
   });
 
   test('status does without a token file that only the environment names', async () => {

@@ -5,6 +5,7 @@ import { createLiveScreen, type Terminal } from '../../src/cli/local/live-screen
 import { renderStatus } from '../../src/cli/status/status-table.ts';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
 import { emptySlot, sampleArchive, sampleMember, sampleView } from '../framework/sample-view.ts';
+import { expectOneScreen, verbosely } from './one-screen.ts';
 
 const CASES: Readonly<Record<string, PublishedView>> = {
   healthy: sampleView({ archive: sampleArchive() }),
@@ -139,9 +140,15 @@ const CASES: Readonly<Record<string, PublishedView>> = {
 
 describe('the status table', () => {
   test.for(Object.entries(CASES))('%s', async ([name, view]) => {
-    await expect(renderStatus(view, plain)).toMatchFileSnapshot(
-      `golden/status-${name.replaceAll(' ', '-')}.txt`,
-    );
+    const text = renderStatus(view, plain);
+
+    expectOneScreen(text);
+    await expect(text).toMatchFileSnapshot(`golden/status-${name.replaceAll(' ', '-')}.txt`);
+  });
+
+  test('has the details with --verbose', async () => {
+    const text = verbosely(() => renderStatus(CASES['archive away'] ?? sampleView(), plain));
+    await expect(text).toMatchFileSnapshot('golden/status-verbose.txt');
   });
 
   test('is only coloured in a terminal, and not with NO_COLOR', () => {

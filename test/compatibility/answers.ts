@@ -121,7 +121,9 @@ export async function observeApi(url: string, program: string, archive: string):
     const whole = line.includes('ARCHIVE')
       ? line.replace('ARCHIVE', `--archive=${archive}`)
       : `${line} --scheduler=${url}`;
-    answers.set(line, await run(program, whole, variables));
+    // The changelog tells a script that reads the text of `status` to add this.
+    const verbose = line === 'status' && program === PROGRAM ? ' --verbose' : '';
+    answers.set(line, await run(program, whole + verbose, variables));
   }
   const metrics = await (await fetch(`${url}/v1/metrics/prometheus`)).text();
   return { answers, metrics: metrics.split('\n').filter((line) => line.startsWith('# TYPE')) };

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { archiveSummary } from '../../assessment/archive-status.ts';
+import { archiveDetails, archiveSummary } from '../../assessment/archive-status.ts';
 import { problemsAt } from '../../assessment/assess.ts';
 import { againstWhat } from '../../assessment/evidence.ts';
 import { formatAge } from '../../base/duration.ts';
@@ -115,7 +115,7 @@ export function renderArchive(published: PublishedView, paint: Paint): string {
   const { archive, atMs } = view;
   const lines = [
     `archive  ${paintPhrase(archiveSummary(archive), paint)}`,
-    ...(archive === null ? [] : archiveLines(archive, atMs, paint)),
+    ...(archive === null ? [] : archiveLines(archiveDetails(archive, atMs), paint)),
     ...problemsAt(view, 'warnings', 'archive').map(
       (problem) => sentences`${paint(problem.code, 'yellow')}: ${readMessage(problem)}`,
     ),

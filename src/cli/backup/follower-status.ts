@@ -1,4 +1,4 @@
-import { archiveSummary } from '../../assessment/archive-status.ts';
+import { archiveDetails, archiveSummary } from '../../assessment/archive-status.ts';
 import { copySummary } from '../../assessment/copy-status.ts';
 import { formatAge } from '../../base/duration.ts';
 import { command, type Message, readMessage, sentences } from '../../base/message.ts';
@@ -86,7 +86,7 @@ function renderFollower(status: FollowerStatus, paint: Paint): string {
   if (role === 'standby') lines.push(...standbyLines(status));
   else lines.push(`archive  ${paintPhrase(archiveSummary(archive), paint)}`);
 
-  if (role === 'writer') lines.push(...archiveLines(archive, atMs, paint));
+  if (role === 'writer') lines.push(...archiveLines(archiveDetails(archive, atMs), paint));
   else if (archive.spooledBytes > 0)
     lines.push(
       `spool    ${formatBytes(archive.spooledBytes)} on this host, up to revision ${archive.seenRevision}`,

@@ -3,6 +3,7 @@ import { isHighlight, type StatusLine, withoutTones } from '../../assessment/phr
 import { listParts, type Message } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
 import { wrap } from '../../base/wrap.ts';
+import { wantsDetails } from '../../runtime/log/details.ts';
 import { paintPhrase } from '../status/paint-phrase.ts';
 import type { Paint } from './colours.ts';
 import { currentReader, forReader } from './reader.ts';
@@ -20,6 +21,14 @@ export function paragraph(message: Message, indent = 0): readonly string[] {
     return typeof part === 'object' && 'command' in part ? text.replaceAll(' ', GLUE) : text;
   });
   return wrap(pieces.join(''), COLUMNS - indent).map((line) => line.replaceAll(GLUE, ' '));
+}
+
+/** Leaves out the details, unless they are wanted or have bad news. */
+export function wantedLines(lines: readonly StatusLine[]): readonly StatusLine[] {
+  const hasBadNews = ({ phrase }: StatusLine): boolean =>
+    phrase.some((part) => isHighlight(part) && part.tone !== 'good');
+
+  return lines.filter((line) => line.isDetail !== true || wantsDetails() || hasBadNews(line));
 }
 
 /**

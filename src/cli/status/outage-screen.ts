@@ -12,6 +12,7 @@ import { describeJob } from '../../assessment/recovery-status.ts';
 import { command, readMessage, sentences } from '../../base/message.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
+import { wantsDetails } from '../../runtime/log/details.ts';
 import type { Paint } from '../common/colours.ts';
 import { applyLines, forReader } from '../common/reader.ts';
 import { COLUMNS, labelledLines, paragraph, textOf } from '../common/text-layout.ts';
@@ -43,7 +44,7 @@ export function renderOutage(
   );
   const room = Math.max(1, ROWS - headline.length - ending.length);
   const more = forReader(sentences`… and more: see ${command('status --warnings')}`);
-  const shown = details.length <= room ? details : [...details.slice(0, room - 1), more];
+  const shown = wantsDetails() || details.length <= room ? details : [...details.slice(0, room - 1), more];
   return textOf([...headline.map((line) => paint(line, 'bold')), ...shown, ...ending]);
 }
 

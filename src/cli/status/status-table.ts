@@ -1,4 +1,4 @@
-import { archiveSummary } from '../../assessment/archive-status.ts';
+import { archiveDetails, archiveSummary } from '../../assessment/archive-status.ts';
 import { assess } from '../../assessment/assess.ts';
 import {
   AFTER_UNINSTALL,
@@ -17,17 +17,20 @@ import {
   workSections,
 } from '../../assessment/cluster-status.ts';
 import { nextStepOf } from '../../assessment/outage-status.ts';
-import { type NextStep, statusLine, withoutTones } from '../../assessment/phrase.ts';
+import { asDetail, type NextStep, statusLine, withoutTones } from '../../assessment/phrase.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import type { ActivityLine, PublishedView } from '../../protocol/api/view.ts';
+import { details, wantsDetails } from '../../runtime/log/details.ts';
 import type { Paint } from '../common/colours.ts';
 import { dcosMode, howToRemoveService } from '../common/dcos-mode.ts';
 import { applyLines, forReader } from '../common/reader.ts';
+import { wantedLines } from '../common/text-layout.ts';
 import { archiveLines } from './archive-lines.ts';
 import { renderOutage } from './outage-screen.ts';
 import { paintLine, paintPhrase } from './paint-phrase.ts';
 
 const SUMMARY_LABEL_WIDTH = 9;
+const TABLE_COLUMNS = 100;
 
 export interface StatusOptions {
   /** Prints only the health, the members and the operations in progress. Default: false. */
@@ -36,13 +39,14 @@ export interface StatusOptions {
   readonly explainsWarnings?: boolean;
   /** Completes a command for the scheduler that was asked. */
   readonly commandLine?: (command: string) => string;
-  /** The terminal width. The member table omits columns that do not fit. Default: no limit. */
+  /** The terminal width. The member table omits columns that do not fit. Default: 100, or no limit with details. */
   readonly columns?: number;
 }
 
 /** The output of `etcd-mesos status`. */
 export function renderStatus(published: PublishedView, paint: Paint, options: StatusOptions = {}): string {
-  const { brief = false, explainsWarnings = false, columns = Number.POSITIVE_INFINITY } = options;
+  const { brief = false, explainsWarnings = false } = options;
+  const { columns = wantsDetails() ? Number.POSITIVE_INFINITY : TABLE_COLUMNS } = options;
   const { commandLine = (command: string) => `etcd-mesos ${command}` } = options;
   const view = printableAll(published);
   const headline = `${paint(view.framework.name, 'bold')} ${paintPhrase(healthPhrase(view), paint)}`;
@@ -67,9 +71,10 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
     safetyLine(view),
   ];
   const warnings = explainsWarnings ? [...warningLines(view), ...defectLines(view)] : [];
+  const ofArchive = view.archive === null ? [] : archiveDetails(view.archive, view.atMs).map(asDetail);
   const report = [
     headline,
-    ...summary.map((line) => paintLine(line, paint, SUMMARY_LABEL_WIDTH)),
+    ...wantedLines(summary).map((line) => paintLine(line, paint, SUMMARY_LABEL_WIDTH)),
     ...membersAndWork,
     ...section(
       'output of failed programs',
@@ -77,15 +82,14 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
         ({ option, hostname, output }) => `  ${option} for ${hostname}: ${output}`,
       ),
     ),
-    '',
-    endpointsLine(view),
+    ...details(['', endpointsLine(view)]),
+    ...section('archive', archiveLines(ofArchive, paint)),
     ...(explainsWarnings
       ? paintSection({ title: 'warnings', lines: warnings }, paint)
       : warningCodeLines(view, commandLine('status --warnings'))),
-    ...(view.archive === null ? [] : section('archive', archiveLines(view.archive, view.atMs, paint))),
   ];
 
-  const steps = nextSteps(view, explainsWarnings);
+  const steps = explainsWarnings ? allSteps(view) : firstSteps(view);
   const stepLines = new Set(
     steps.map(({ advice, command }) => `${forReader(advice)} ${commandLine(command)}`),
   );
@@ -97,17 +101,23 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
   return linesOf([...report, ...section('next', next)]);
 }
 
-/** The short form has only the steps that cannot wait: those of grave problems, and of what keeps the cluster from serving. */
-function nextSteps(view: PublishedView, isLong: boolean): readonly NextStep[] {
-  const { isServing } = assess(view);
+function allSteps(view: PublishedView): readonly NextStep[] {
   const { outlook } = view.recovery;
-  const steps = openProblems(view)
-    .filter(
-      ({ level, list }) =>
-        isLong || level === 'grave' || (!isServing && level === 'warning' && list === 'blocked'),
-    )
-    .map(({ next }) => next);
+  const steps = openProblems(view).map(({ next }) => next);
   return outlook === null ? steps : [nextStepOf(view, outlook), ...steps];
+}
+
+/** The steps that cannot wait. Otherwise those that unblock the scheduler, and otherwise the way to all steps. */
+function firstSteps(view: PublishedView): readonly NextStep[] {
+  const { isServing, problems, safety } = assess(view);
+  const blocking = problems.filter(({ level, list }) => level === 'warning' && list === 'blocked');
+  const urgent = problems.filter((one) => one.level === 'grave' || (!isServing && blocking.includes(one)));
+
+  const first = urgent.length > 0 ? urgent : blocking;
+  if (first.length > 0) return first.map(({ next }) => next);
+
+  const needsExplaining = safety.verdict === 'not-fully' && listedWarnings(view).length === 0;
+  return needsExplaining ? [{ advice: 'To see what to do:', command: 'status --warnings' }] : [];
 }
 
 const linesOf = (lines: readonly string[]): string => `${lines.join('\n')}\n`;
@@ -135,6 +145,7 @@ function memberTable(rows: readonly MemberRow[], paint: Paint, columns: number):
     Math.max(heading.length, ...rows.map((row) => (row.cells[column] ?? String(row.state.text)).length)),
   );
   const shown = new Set<string>(MEMBER_HEADINGS);
+  if (!wantsDetails()) shown.delete('MEMBER');
   const lineWidth = (): number =>
     widths.reduce(
       (sum, width, column) => sum + (shown.has(MEMBER_HEADINGS[column] ?? '') ? width + 2 : 0),
@@ -151,9 +162,15 @@ function memberTable(rows: readonly MemberRow[], paint: Paint, columns: number):
   ];
 }
 
+/** The line `data safe` has most of the codes already. */
+function listedWarnings(view: PublishedView): readonly string[] {
+  const { codes } = assess(view).safety;
+  return warningCodes(view).filter((code) => wantsDetails() || !codes.includes(code));
+}
+
 function warningCodeLines(view: PublishedView, command: string): readonly string[] {
-  const codes = warningCodes(view);
-  return codes.length === 0 ? [] : [`warnings: ${codes.join(', ')}; see ${command}`];
+  const codes = listedWarnings(view);
+  return codes.length === 0 ? [] : ['', `warnings: ${codes.join(', ')}; see ${command}`];
 }
 
 function paintSection({ title, lines }: StatusSection, paint: Paint): readonly string[] {

@@ -8,6 +8,7 @@ import { dcosMode } from '../common/dcos-mode.ts';
 import { printResult } from '../common/output.ts';
 import { commandLineFor } from '../common/own-command.ts';
 import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
+import { addVerboseOption } from '../common/verbose-option.ts';
 
 interface Flags extends QueryFlags {
   readonly warnings?: true;
@@ -29,7 +30,7 @@ Exit code: 0 if the cluster is healthy (with --direct: if it has a quorum),
 1 if not, or if it may lack writes of the cluster at --move-from.`;
 
 export function register(command: Command): void {
-  addQueryOptions(command)
+  addVerboseOption(addQueryOptions(command))
     .option('--warnings', 'Explain the warnings')
     .addOption(
       new Option('--direct', 'Ask the members and the archive instead of the scheduler').conflicts(

@@ -4,6 +4,7 @@ import { plain } from '../../../src/cli/common/colours.ts';
 import { renderStatus } from '../../../src/cli/status/status-table.ts';
 import { NO_HISTORY } from '../../../src/framework/page/page-data.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
+import { verbosely } from '../../cli/one-screen.ts';
 import { OUTLOOK, viewWith } from '../sample-recovery.ts';
 import { emptySlot, sampleArchive, sampleMember, sampleView } from '../sample-view.ts';
 import { apiOf, FAR, FORMING, gateOf, get } from './api-fixture.ts';
@@ -57,7 +58,7 @@ test.for([
   ['uninstalled', uninstalled('the agent is gone')],
 ] as const)('the page says everything that etcd-mesos status says: %s', async ([, view]) => {
   const text = (await pageOf(view)).replace(/<[^>]+>/g, '');
-  const printed = renderStatus(view, plain, { explainsWarnings: true });
+  const printed = verbosely(() => renderStatus(view, plain, { explainsWarnings: true }));
   const withoutHeadings = printed.replace(/^[a-z ]+:$|^ {2}-/gm, '');
   for (const piece of withoutHeadings.split(/\n| {2,}|(?<=endpoints): | (?=etcd-mesos [a-z])/))
     expect(text).toContain(piece);
