@@ -159,7 +159,7 @@ export const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: 'recover',
-    summary: 'Show the choices after a lost quorum, and approve a recovery',
+    summary: 'Show what a recovery from a lost quorum keeps, and approve it',
     load: () => import('./recovery/recover.ts'),
   },
   {

@@ -232,7 +232,7 @@ test('a restore for other hosts spells out the key that a variable names', async
 });
 
 // Other files share this module.
-afterEach(() => noteCircumstances({ isFollower: false }));
+afterEach(() => noteCircumstances({ isFollower: false, scheduler: undefined, tokenFile: undefined }));
 
 describe('backup undo', () => {
   const line = 'backup undo /key --to=1';

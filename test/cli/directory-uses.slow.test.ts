@@ -125,7 +125,7 @@ const WITHOUT = paths.filter((path) => /^(local|run-member|control-plane|version
 const special = [...TAKEN.keys(), ...AS_SCHEDULER, ...WITHOUT, 'backup undo', 'backup copy'];
 
 // Other files share this module.
-afterEach(() => noteCircumstances({ isFollower: false }));
+afterEach(() => noteCircumstances({ isFollower: false, scheduler: undefined, tokenFile: undefined }));
 
 describe('with --config', () => {
   test('every command has a row, and every row a command', async () => {

@@ -13,6 +13,7 @@ import { PROGRAM } from '../built-program.ts';
 import { apiOf, GENERATED, NO_RECOVERIES } from '../framework/api/api-fixture.ts';
 import { OUTLOOK, RECOVERY_REPORT, viewWith } from '../framework/sample-recovery.ts';
 import { sampleArchive } from '../framework/sample-view.ts';
+import { expectOneScreen, verbosely } from './one-screen.ts';
 import { type CliResult, runCli } from './run-cli.ts';
 
 const OWNER = { ETCD_MESOS_API_TOKEN: GENERATED.token.secret };
@@ -58,6 +59,14 @@ describe('recover', () => {
     const result = await run('recover --host-off agent-1', '\n', outage);
     expect(result).toMatchObject({ code: 1, commands: [] });
     await expect(result.stdout + result.stderr).toMatchFileSnapshot('golden/recover.txt');
+  });
+
+  test.for([
+    ['--source archive', /best source +"all" keeps .* at most the last 9m2s .* source +"archive" keeps/],
+    ['--verbose', /"archive" keeps the archive loss possible: an unknown number/],
+  ] as const)('compares the sources with %s', async ([options, expected]) => {
+    const { stdout } = await run(`recover --host-off agent-1 ${options}`, '\n', outage);
+    expect(stdout.replace(/\s+/g, ' ')).toMatch(expected);
   });
 
   test('waits for a scheduler that has not looked at the members yet', async () => {
@@ -325,7 +334,7 @@ test('recovery discard asks before it deletes the old data of a running member',
 test('a report names a snapshot file only while no member has its volume', async () => {
   const disk = { seat: 's1', slot: 'etcd-1', hostname: 'agent-1' };
   const kept = viewWith({ oldDisks: [{ ...disk, recovery: null, sinceMs: 1, state: 'kept' }] });
-  for (const command of ['recovery show', 'recovery show --json']) {
+  for (const command of ['recovery show --verbose', 'recovery show --json']) {
     expect((await run(command, '', kept)).stdout).toContain('salvaged.db');
     const { code, stdout } = await run(command, '', viewWith({ keptOldData: [disk] }));
     expect([code, stdout.includes('salvaged.db')]).toEqual([0, false]);
@@ -336,7 +345,13 @@ test('a report fits 80 columns and rounds the loss bound up', async () => {
   const text = renderReport(RECOVERY_REPORT, plain);
   expect(text).not.toMatch(/.{81}/);
   expect(renderReport({ ...RECOVERY_REPORT, lateDisks: [] }, plain)).toContain('the last 2s');
+  expectOneScreen(text);
   await expect(text).toMatchFileSnapshot('golden/recovery-report.txt');
+});
+
+test('a report has the evidence, the steps and the old disks with --verbose', async () => {
+  const text = verbosely(() => renderReport(RECOVERY_REPORT, plain));
+  await expect(text).toMatchFileSnapshot('golden/recovery-report-verbose.txt');
 });
 
 test.for([

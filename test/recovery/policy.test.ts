@@ -41,7 +41,7 @@ test('with --auto-reseed=false, declining changes nothing and accepting recovers
 
   const declined = await answerRecover(trial, 'n');
   expect(declined).toEqual({ code: 1, output: expect.stringContaining('Nothing was changed') });
-  for (const { source } of choices) expect(declined.output).toContain(source);
+  expect(declined.output).toContain(`"${choices[0]?.source}" keeps`);
   await trial.expectNoRecovery();
   expect(hosts.etcdPids(survivor)).toEqual(pids);
 

@@ -7,6 +7,7 @@ import type { DataDirectoryOutput, RestoreRequest } from '../../runtime/restore/
 import { dcosMode } from '../common/dcos-mode.ts';
 import { parseNonEmpty, parsePath } from '../common/option-values.ts';
 import { printNote, printResult } from '../common/output.ts';
+import { addVerboseOption } from '../common/verbose-option.ts';
 import { addFollowerExample } from '../help/follower-examples.ts';
 import { SHARED_HEADINGS } from '../help/headings.ts';
 import { addApprovalOptions } from '../recovery/approval.ts';
@@ -39,11 +40,11 @@ const HASHES_MAX = 16;
 
 const CLUSTER_HEADING = 'Restoring a running cluster on Mesos:';
 const CLUSTER_HEADINGS: readonly string[] = [CLUSTER_HEADING, SHARED_HEADINGS.scheduler];
-const SHARED_OPTIONS = ['to', 'epoch', 'json', 'config'];
+const SHARED_OPTIONS = ['to', 'epoch', 'json', 'verbose', 'config'];
 
 /** Registers `etcd-mesos restore`. Only `--into-cluster` needs a scheduler. */
 export function register(command: Command): void {
-  addArchiveOptions(command, { isOptional: true })
+  addVerboseOption(addArchiveOptions(command, { isOptional: true }))
     .option('--to <target>', MOMENT, parseMoment, 'head')
     .option(
       '--epoch <number>',

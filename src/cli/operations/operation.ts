@@ -1,8 +1,19 @@
 import { type Command, Option } from 'commander';
-import { command, type Message, type MessageFields, readMessage, sentences } from '../../base/message.ts';
+import { progressLines } from '../../assessment/cluster-status.ts';
+import { withoutTones } from '../../assessment/phrase.ts';
+import {
+  command,
+  joinMessages,
+  type Message,
+  type MessageFields,
+  readMessage,
+  sentences,
+} from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { details } from '../../runtime/log/details.ts';
+import { eraseWaitingLine, hasWaitingLine, updateWaitingLine } from '../../runtime/log/waiting-line.ts';
 import { printLine } from '../common/output.ts';
 import { forReader } from '../common/reader.ts';
 import { addConnectionOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
@@ -58,6 +69,10 @@ export interface Operation<R extends ApiResponse> {
 interface Followed {
   /** The slots whose activity log lines are printed, or `null` for all slots. */
   readonly slots: readonly string[] | null;
+  /** Leaves out the activity log lines of single members. The reasons why a member is blocked are still printed. */
+  readonly isAboutCluster?: true;
+  /** Makes the activity log a detail, and waiting one line on a terminal. For a command that has `--verbose`. */
+  readonly isBrief?: true;
   readonly resultIn: (view: PublishedView) => Result;
 }
 
@@ -88,17 +103,13 @@ export async function waitFor(
     readonly before: PublishedView;
     /** If true, only failures are printed. */
     readonly isQuiet: boolean;
-    /** Omits the activity log lines of individual members. The reasons why a member is blocked are still printed. */
-    readonly isBrief?: true;
   },
 ): Promise<void> {
   const { createSystemClock } = await import('../../runtime/machine/clock.ts');
   const clock = createSystemClock();
-  const { slots, isQuiet, resultIn } = options;
-  let previous = options.before;
-  const newObstacles = createObstacleWatch();
-  const isFollowed = (slot: string | null): boolean =>
-    slots === null || (slot !== null && slots.includes(slot));
+  const { isQuiet, isBrief = false, resultIn } = options;
+  const showProgress =
+    isBrief && hasWaitingLine(process.stdout) ? showWait : createLogPrinter(options.before, options);
   process.once('SIGINT', () => {
     process.stderr.write(
       forReader(
@@ -110,20 +121,11 @@ export async function waitFor(
   // Stop polling if stdout is closed. The scheduler continues the operation regardless.
   while (process.stdout.errored === null) {
     const view = await progressView(client);
-    // Sequence numbers in the activity log restart when a new scheduler takes over.
-    const since = view.framework.generation === previous.framework.generation ? newestActivity(previous) : -1;
-    const newLines = view.story.filter((line) => line.sequence > since);
-    previous = view;
-    for (const { slot, text, reason } of isQuiet ? [] : newLines) {
-      if (options.isBrief === true ? slot === null : isFollowed(slot))
-        printLine(`${prefixOf(slot)}${text} (${reason})`);
-    }
-    for (const { slot, ...obstacle } of isQuiet ? [] : newObstacles(view)) {
-      if (slot === null || isFollowed(slot))
-        printLine(sentences`${prefixOf(slot)}waiting: ${readMessage(obstacle)}`);
-    }
+    if (!isQuiet) showProgress(view);
+
     const result = resultIn(view);
     if (result !== null) {
+      eraseWaitingLine();
       if (!result.isDone) process.stderr.write(`${printable(forReader(result.text))}\n`);
       else if (!isQuiet) for (const line of [result.text, ...(result.advice ?? [])]) printLine(line);
       process.exitCode = result.isDone ? 0 : 1;
@@ -131,6 +133,44 @@ export async function waitFor(
     }
     await clock.sleep(POLL_MS);
   }
+}
+
+function showWait(view: PublishedView): void {
+  const causes = [
+    ...progressLines(view)
+      .slice(-1)
+      .map(({ label, phrase }) => sentences`${prefixOf(label)}${withoutTones(phrase)}`),
+    ...view.blocked.map(({ slot, ...obstacle }) => sentences`${prefixOf(slot)}${readMessage(obstacle)}`),
+  ];
+  const cause = causes.length === 0 ? 'for healthy members' : joinMessages(causes, '; ');
+  updateWaitingLine(process.stdout, printable(forReader(sentences`waiting: ${cause}`)));
+}
+
+/** Returns a function that prints what is new in the activity log, and each obstacle that lasts. */
+function createLogPrinter(
+  before: PublishedView,
+  { slots, isAboutCluster, isBrief }: Followed,
+): (view: PublishedView) => void {
+  let previous = before;
+  const newObstacles = createObstacleWatch();
+  const isFollowed = (slot: string | null): boolean =>
+    slots === null || (slot !== null && slots.includes(slot));
+
+  return (view) => {
+    // Sequence numbers in the activity log restart when a new scheduler takes over.
+    const since = view.framework.generation === previous.framework.generation ? newestActivity(previous) : -1;
+    const news = view.story.filter(
+      ({ sequence, slot }) => sequence > since && (isAboutCluster ? slot === null : isFollowed(slot)),
+    );
+    previous = view;
+
+    for (const { slot, text, reason } of isBrief ? details(news) : news)
+      printLine(`${prefixOf(slot)}${text} (${reason})`);
+    for (const { slot, ...obstacle } of newObstacles(view)) {
+      if (slot === null || isFollowed(slot))
+        printLine(sentences`${prefixOf(slot)}waiting: ${readMessage(obstacle)}`);
+    }
+  };
 }
 
 /** Returns the sequence number of the newest activity log line. */

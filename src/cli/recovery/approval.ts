@@ -7,6 +7,7 @@ import { recoveryReceiptSchema } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { reportSchema } from '../../protocol/record/recovery.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { wantsDetails } from '../../runtime/log/details.ts';
 import { parseNonEmpty } from '../common/option-values.ts';
 import { printLine, printResult } from '../common/output.ts';
 import { addConnectionOptions } from '../common/scheduler-flags.ts';
@@ -98,10 +99,11 @@ export async function approve(
   await waitFor(client, {
     before,
     isQuiet,
+    isAboutCluster: true,
     isBrief: true,
     slots: null,
     resultIn: (view) => {
-      if (!isQuiet) printJobs(view);
+      if (!isQuiet && wantsDetails()) printJobs(view);
       hasReport = view.recovery.last?.id === id;
       // Until the scheduler's next pass, the view may not reflect the approval.
       firstPass ??= view.counters.passes;

@@ -8,7 +8,7 @@ const COLLECTOR =
 const OTHERS = 'restart kube-scheduler, the kubelets and your operators';
 
 export const AFTER_RESTORE = `Now start or restart kube-controller-manager. Then ${OTHERS}.`;
-export const AFTER_LOSS = `if Kubernetes uses this cluster, restart kube-controller-manager afterwards, unless our package runs it: ${COLLECTOR}. Then ${OTHERS}`;
+export const AFTER_LOSS = `If Kubernetes uses this cluster, restart kube-controller-manager, unless our package runs it: ${COLLECTOR}. Then ${OTHERS}.`;
 
 const STOP_CONTROLLERS =
   `kube-controller-manager on every control plane until the restore has finished: ${COLLECTOR}. ` +

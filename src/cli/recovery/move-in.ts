@@ -7,6 +7,7 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 import { durationKind } from '../../protocol/options/option-kinds.ts';
 import { HAZARD_NAMES } from '../../protocol/record/move.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { wantDetails } from '../../runtime/log/details.ts';
 import { paintFor } from '../common/colours.ts';
 import { confirm } from '../common/confirm.ts';
 import { parserOf } from '../common/option-values.ts';
@@ -46,6 +47,7 @@ export function register(command: Command): void {
     .description('Run the new cluster on the old one’s data, discard it, and show what a cut-over would cost')
     .option(...ACCEPT, parseHazards)
     .action(async (flags: RehearsalFlags) => {
+      showEveryStep();
       const client = await connect(flags);
       const view = await rehearse(client, flags);
       if (view === null) return;
@@ -82,6 +84,9 @@ export function register(command: Command): void {
       await send('continue', flags, ({ health }) => (health.healthyVoters > 0 ? ok(SERVING) : null));
     });
 }
+
+/** A move is planned and happens once, and its steps and their times are what the operator came for. */
+const showEveryStep = (): void => wantDetails(true);
 
 const SERVING = 'the new cluster serves the clients; now stop the old one';
 const ok = (text: string): Result => ({ isDone: true, text });
@@ -138,6 +143,7 @@ function needsRehearsal(view: PublishedView, flags: CutOverFlags): boolean {
 }
 
 async function cutOver(flags: CutOverFlags): Promise<void> {
+  showEveryStep();
   const [client, path] = [await connect(flags), '/v1/move-in/cut-over'];
   await client.assertAllowed(path);
   const before = await client.view();

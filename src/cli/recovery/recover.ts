@@ -4,12 +4,11 @@ import { standInText } from '../../assessment/copy-status.ts';
 import {
   deadHostDelayText,
   describeNotFound,
-  fateLines,
   nextStepOf,
   unreachableHostsOf,
   unreadLines,
 } from '../../assessment/outage-status.ts';
-import { statusLine } from '../../assessment/phrase.ts';
+import { type StatusLine, statusLine } from '../../assessment/phrase.ts';
 import { kindOf } from '../../assessment/problems.ts';
 import { describeLoss, verdictOf } from '../../assessment/recovery-status.ts';
 import { command, readMessage, sentences } from '../../base/message.ts';
@@ -18,12 +17,15 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 import { SOURCE_CHOICES, type SourceChoice } from '../../protocol/record/recovery.ts';
 import type { RecoveryChoice, RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { wantsDetails } from '../../runtime/log/details.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
 import { confirm } from '../common/confirm.ts';
 import { forReader } from '../common/reader.ts';
 import { connect } from '../common/scheduler-flags.ts';
-import { labelledSection, paragraph, textOf } from '../common/text-layout.ts';
+import { labelledLines, paragraph, textOf } from '../common/text-layout.ts';
+import { addVerboseOption } from '../common/verbose-option.ts';
+import { memberLines } from '../status/outage-screen.ts';
 import {
   type ApprovalFlags,
   addApprovalOptions,
@@ -41,8 +43,8 @@ interface Flags extends ApprovalFlags {
 const RECOVER_PATH = '/v1/recover';
 
 const HELP = `
-Shows the state of each member and what each choice keeps, then asks.
-Nothing changes unless you answer yes.
+Shows the state of each member and what the best source keeps, then asks.
+Nothing changes unless you answer yes. --verbose compares all sources.
 
 --host-off does not wait for Mesos if you name the host of every member that
 does not answer, and a surviving member has had no leader for ten election
@@ -66,7 +68,7 @@ export function register(command: Command): void {
       SOURCE_CHOICES,
     ),
   );
-  addApprovalOptions(command)
+  addApprovalOptions(addVerboseOption(command))
     .option('--json', 'Print only the report, as JSON')
     .addHelpText('after', HELP)
     .action(recover);
@@ -79,7 +81,7 @@ async function recover(flags: Flags): Promise<void> {
   const seen = await (flags.source === 'disks' ? viewWithVerdict : viewWithArchive)(client, stream);
   const view = withConfirmation(seen, flags);
   const outlook = outlookIn(view);
-  stream.write(renderOutlook(view.framework.name, outlook, paintFor(stream, process.env)));
+  stream.write(renderOutlook(view.framework.name, outlook, flags.source, paintFor(stream, process.env)));
   stream.write(renderNextStep(view, outlook));
   if (!outlook.mayRecover) {
     assertNoneListens(outlook, flags);
@@ -270,20 +272,37 @@ function choose({ choices, unread }: RecoveryOutlook, wanted: SourceChoice | und
   });
 }
 
-function renderOutlook(name: string, outlook: RecoveryOutlook, paint: Paint): string {
-  const choices = outlook.choices.flatMap((choice) => [
-    statusLine(choice.source, `keeps ${choice.keeps}`),
-    statusLine(null, verdictOf(choice.loss), `: ${describeLoss(choice)}`),
-  ]);
+function renderOutlook(
+  name: string,
+  outlook: RecoveryOutlook,
+  wanted: SourceChoice | undefined,
+  paint: Paint,
+): string {
+  const lines = [
+    statusLine(outlook.state, readMessage(outlook)),
+    ...unreadLines(outlook),
+    ...memberLines(outlook),
+    ...choiceLines(outlook, wanted),
+  ];
   return textOf([
     ...paragraph(
       `This scheduler sees no quorum in ${name}. Its last known revision is ${outlook.knownRevision}.`,
     ),
-    ...paragraph(sentences`${outlook.state}: ${readMessage(outlook)}`),
-    ...labelledSection('backups', unreadLines(outlook), paint),
-    ...labelledSection('members', fateLines(outlook), paint),
-    ...labelledSection('choices for --source, best first', choices, paint),
+    ...labelledLines(lines, paint),
   ]);
+}
+
+/** The question states the loss of the chosen source. Whoever passes over the best one sees the loss of that too. */
+function choiceLines({ choices }: RecoveryOutlook, wanted: SourceChoice | undefined): readonly StatusLine[] {
+  return choices.flatMap((choice, rank) => {
+    const isBest = rank === 0;
+    const isChosen = wanted === undefined ? isBest : choice.source === wanted;
+    const keeps = statusLine(isBest ? 'best source' : 'source', `"${choice.source}" keeps ${choice.keeps}`);
+    const loss = statusLine(null, verdictOf(choice.loss), `: ${describeLoss(choice)}`);
+
+    if (wantsDetails() || (isBest && !isChosen)) return [keeps, loss];
+    return isChosen ? [keeps] : [];
+  });
 }
 
 /** The advice of `status`, which may know a way that loses less than a recovery. */

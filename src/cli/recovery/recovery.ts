@@ -8,6 +8,7 @@ import {
   withoutDeletedFiles,
 } from '../../protocol/api/recoveries.ts';
 import { type RecoveryReport, reportSchema } from '../../protocol/record/recovery.ts';
+import { wantsDetails } from '../../runtime/log/details.ts';
 import type { DiskRequest } from '../../runtime/recovery/disk-keys.ts';
 import { type ArchiveFlags, addArchiveOptions, WORK_DIR } from '../backup/archive-flags.ts';
 import { confirm } from '../common/confirm.ts';
@@ -20,6 +21,7 @@ import {
   type QueryFlags,
 } from '../common/scheduler-flags.ts';
 import { paragraph, textOf } from '../common/text-layout.ts';
+import { addVerboseOption } from '../common/verbose-option.ts';
 import { addKeyFormats, parseKey } from '../history/history.ts';
 import type { FormatFlags } from '../history/history-flags.ts';
 import { operate } from '../operations/operation.ts';
@@ -42,13 +44,14 @@ export function register(command: Command): void {
       const found = await readRecoveries(flags, list);
       printResult(flags, found, (paint) => renderRecoveries(found, paint));
     });
-  reader('show')
+  addVerboseOption(reader('show'))
     .description('Show what a recovery has kept, and what may be lost')
     .argument('[id]', 'The ID from `recovery list`; default: the newest', parseNonEmpty)
     .action(async (id: string | undefined, flags: ReadFlags, show: Command) => {
       const { reports, oldDisks } = await readRecoveries(flags, show);
       const report = findReport(reports, id);
-      const whole = usesArchive(show) ? report : await withKeyNames(report, flags);
+      const showsKeys = flags.json === true || wantsDetails();
+      const whole = showsKeys && !usesArchive(show) ? await withKeyNames(report, flags) : report;
       // The archive, and a scheduler up to release 0.3, name files that may be gone.
       const shown = withoutDeletedFiles(whole, oldDisks);
       printResult(flags, shown, (paint) => renderReport(shown, paint));

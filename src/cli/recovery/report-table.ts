@@ -1,5 +1,5 @@
 import { timeOf } from '../../assessment/archive-status.ts';
-import { highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
+import { asDetail, highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
 import {
   describeKind,
   describeOutcome,
@@ -9,16 +9,17 @@ import {
   verdictOfReport,
 } from '../../assessment/recovery-status.ts';
 import { formatAge } from '../../base/duration.ts';
-import { command, joinMessages, type Message, readMessage, sentences } from '../../base/message.ts';
+import { command, joinMessages, readMessage, sentences } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { OldVolume, RecoveriesAnswer } from '../../protocol/api/recoveries.ts';
 import type { MemberEvidence, OldDisk, RecoveryReport } from '../../protocol/record/recovery.ts';
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import { hasRemark } from '../../protocol/released-sentences.ts';
+import { details } from '../../runtime/log/details.ts';
 import type { Paint } from '../common/colours.ts';
 import { alignColumns } from '../common/output.ts';
-import { labelledLines, labelledSection, paragraph, textOf } from '../common/text-layout.ts';
+import { labelledLines, labelledSection, paragraph, textOf, wantedLines } from '../common/text-layout.ts';
 import { AFTER_LOSS } from './kubernetes-advice.ts';
 
 /** Everything except `reports` is optional, because an archive contains only the reports. */
@@ -40,6 +41,8 @@ const DISK_STATES: Readonly<Record<OldDisk['state'], string>> = {
 };
 
 const OUTVOTED = 'kept, because the majority that has outvoted it may be wrong';
+
+const FIND_OLD_DISK = sentences`An old disk has returned. To see whether it is still kept, and where: ${command('recovery list')}`;
 
 const HOW_TO_READ = joinMessages([
   'A volume is in volumes/roles/ROLE/ of its agent’s work directory. To read the old keys, run this in it: ',
@@ -91,35 +94,45 @@ function diskLines(disk: OldVolume, state: string): readonly StatusLine[] {
 /** The output of `etcd-mesos recovery show`. */
 export function renderReport(report: RecoveryReport, paint: Paint): string {
   const { id, kind, by, state, openedAtMs, members, times, lateDisks } = report;
+  const stateLine = statusLine('state', STATES[state]);
   const summary = [
     statusLine('result', verdictOfReport(report), `: ${describeOutcome(report)}`),
     ...riskLines(report),
-    statusLine('report', id),
+    asDetail(statusLine('report', id)),
     statusLine('kind', `${describeKind(kind)} (${describeRequester(by)})`),
     statusLine('began', timeOf(openedAtMs)),
-    statusLine('state', STATES[state]),
+    state === 'serving' || state === 'finished' ? asDetail(stateLine) : stateLine,
     ...epochLines(report),
   ];
   const steps = times.map(({ step, tookMs }) => statusLine(durationText(tookMs), describeStep(step)));
   return textOf([
-    ...labelledLines(summary, paint),
-    ...labelledSection('evidence', members.flatMap(evidenceLines), paint),
-    ...labelledSection(`steps (${durationText(totalMsOf(report))} in total)`, steps, paint),
-    ...labelledSection('disks that returned later', lateDisks.flatMap(lateDiskLines), paint),
+    ...labelledLines(wantedLines(summary), paint),
+    ...details([
+      ...labelledSection('evidence', members.flatMap(evidenceLines), paint),
+      ...labelledSection(`steps (${durationText(totalMsOf(report))} in total)`, steps, paint),
+      ...labelledSection('disks that returned later', lateDisks.flatMap(lateDiskLines), paint),
+    ]),
+    ...nextLines(report),
   ]);
+}
+
+function nextLines({ result, lateDisks }: RecoveryReport): readonly string[] {
+  const steps = [
+    ...(result?.loss.kind === 'possible' ? [AFTER_LOSS] : []),
+    ...(lateDisks.some(({ kept }) => kept) ? [FIND_OLD_DISK] : []),
+  ];
+  return steps.length === 0 ? [] : ['', ...steps.flatMap((step) => paragraph(step))];
 }
 
 const durationText = (ms: number): string => (ms < 60_000 ? `${(ms / 1000).toFixed(2)}s` : formatAge(ms));
 
-/** Tells the operator which period to check in the clients' logs, and which clients to restart. */
+/** Tells the operator which period to check in the clients' logs. */
 function riskLines({ result }: RecoveryReport): readonly StatusLine[] {
-  if (result?.loss.kind !== 'possible') return [];
-  const clients = statusLine('clients', AFTER_LOSS);
-  if (result.loss.boundMs === null) return [clients];
+  if (result?.loss.kind !== 'possible' || result.loss.boundMs === null) return [];
 
   const from = timeOf(result.servedUntilMs - result.loss.boundMs);
   const until = timeOf(Math.ceil(result.servedUntilMs / 1000) * 1000);
-  return [statusLine('at risk', `writes from ${from} to ${until}`), clients];
+  return [statusLine('at risk', `writes from ${from} to ${until}`)];
 }
 
 function epochLines(report: RecoveryReport): readonly StatusLine[] {
@@ -133,13 +146,15 @@ function epochLines(report: RecoveryReport): readonly StatusLine[] {
       ? []
       : [
           statusLine(previous, `epoch ${oldEpoch.number}, ID ${oldEpoch.clusterId}`),
-          statusLine('known', `the old cluster reached at least revision ${knownRevision}`),
+          asDetail(statusLine('known', `the old cluster reached at least revision ${knownRevision}`)),
         ];
   return [
     statusLine('source', reason),
     ...old,
     ...fileLines(report, file),
-    statusLine('new cluster', `epoch ${epoch}, ID ${clusterId}, started with ${founders.join(', ')}`),
+    asDetail(
+      statusLine('new cluster', `epoch ${epoch}, ID ${clusterId}, started with ${founders.join(', ')}`),
+    ),
   ];
 }
 
@@ -189,18 +204,16 @@ function describeLog(log: MemberEvidence['log']): string {
 
 function lateDiskLines(disk: RecoveryReport['lateDisks'][number]): readonly StatusLine[] {
   const { slot, seat, hostname, volumeId, atMs, kept, message, found } = disk;
-  const details: Message[] = kept ? [`seat: ${seat}`, `volume: ${volumeId}`] : [];
+  const facts = kept ? [`seat: ${seat}`, `volume: ${volumeId}`] : [];
   if (kept && found !== null) {
-    details.push(
-      found.snapshot === ''
-        ? sentences`to see whether its data is still kept, and where: ${command('recovery list')}`
-        : `snapshot on the volume: ${found.snapshot}`,
+    facts.push(
+      ...(found.snapshot === '' ? [] : [`snapshot on the volume: ${found.snapshot}`]),
       `${countOf(found.changes, 'change')}, up to revision ${found.revision}`,
       ...found.keys.map((key) => `key: ${key}`),
     );
   }
   return [
     statusLine(slot, `on ${hostname}, ${timeOf(atMs)}: ${message}`),
-    ...details.map((text) => statusLine(null, text)),
+    ...facts.map((text) => statusLine(null, text)),
   ];
 }

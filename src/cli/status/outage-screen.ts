@@ -63,7 +63,7 @@ function situationLines({ mesos }: PublishedView, outlook: RecoveryOutlook): rea
 }
 
 /** Members about which the same is known share their lines. */
-function memberLines(outlook: RecoveryOutlook): readonly StatusLine[] {
+export function memberLines(outlook: RecoveryOutlook): readonly StatusLine[] {
   const groups = Map.groupBy(shownMembersOf(outlook), ({ fate, evidence }) => `${fate} ${evidence}`);
   return [...groups.values()].flatMap((group) => {
     const names = group.map(({ slot, hostname }) => `${slot} on ${hostname}`).join(', ');
