@@ -53,7 +53,7 @@ describe('the commands that read the history', () => {
     await site.write('first', 30);
     await site.write('second', 30);
     const sound = await site.run(...GET);
-    expect(sound.stderr).toContain(`the first backup location, ${site.path('first')}, is used`);
+    expect(sound.stderr).not.toContain('is used');
 
     damageFulls(site.path('first'));
     const { code, stdout, stderr } = await site.run(...GET);

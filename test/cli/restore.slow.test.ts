@@ -18,6 +18,7 @@ import { createMemoryFile } from '../backup/memory-file.ts';
 import { never, sampleArchive, sampleRevisions, sampleWriter } from '../backup/sample-log.ts';
 import { clock } from '../wait.ts';
 import { atFirstRename } from './at-rename.ts';
+import { expectOneScreen, verbosely } from './one-screen.ts';
 import { runCli } from './run-cli.ts';
 
 const TIME_MS = Date.UTC(2026, 2, 1, 9, 30);
@@ -243,46 +244,49 @@ describe('restore', () => {
 const PROOF = { compactRevision: '0', etcdVersion: '3.4.23', memberId: 'f1', atMs: TIME_MS };
 
 test('the output of a restore has all details', async () => {
-  const text = renderRestore(
-    {
-      method: 'replay',
-      place: 's3://backups/etcd',
-      source: { location: 'first', place: 's3://backups/etcd', spool: null },
-      archiveId: 'a1',
-      epoch: 2,
-      clusterId: 'abc',
-      full: { epoch: 1, name: '000000000000001-00000001', revision: '900' },
-      passedOver: [{ full: '000000000000002-00000001', why: 'its data has changed since it was stored' }],
-      segments: 1,
-      events: 250,
-      revision: '1000',
-      atMs: TIME_MS,
-      headRevision: '1000001000',
-      highestKnownRevision: '1000',
-      unreadPlaces: 1,
-      sizeBytes: 20_480,
-      unknownLeases: ['694d77aa9e38260f'],
-      proofs: {
-        agreeing: 1,
-        newestAgreeing: '950',
-        disagreeing: [
-          {
-            proof: { ...PROOF, revision: '990', hash: 17 },
-            hash: 18,
-            knownDefects: ['a watch may lose a delete event (etcd-io/etcd#18089)'],
-          },
-        ],
-        notComparable: [{ revision: '905', why: 'compacted' }],
-        leftOut: 3,
+  const render = (): string =>
+    renderRestore(
+      {
+        method: 'replay',
+        place: 's3://backups/etcd',
+        source: { location: 'first', place: 's3://backups/etcd', spool: null },
+        archiveId: 'a1',
+        epoch: 2,
+        clusterId: 'abc',
+        full: { epoch: 1, name: '000000000000001-00000001', revision: '900' },
+        passedOver: [{ full: '000000000000002-00000001', why: 'its data has changed since it was stored' }],
+        segments: 1,
+        events: 250,
+        revision: '1000',
+        atMs: TIME_MS,
+        headRevision: '1000001000',
+        highestKnownRevision: '1000',
+        unreadPlaces: 1,
+        sizeBytes: 20_480,
+        unknownLeases: ['694d77aa9e38260f'],
+        proofs: {
+          agreeing: 1,
+          newestAgreeing: '950',
+          disagreeing: [
+            {
+              proof: { ...PROOF, revision: '990', hash: 17 },
+              hash: 18,
+              knownDefects: ['a watch may lose a delete event (etcd-io/etcd#18089)'],
+            },
+          ],
+          notComparable: [{ revision: '905', why: 'compacted' }],
+          leftOut: 3,
+        },
+        output: '/var/lib/etcd',
+        program: { path: '/usr/bin/etcdutl', kind: 'etcdutl', version: '3.5.30', minor: 5 },
+        notes: ['/var/lib/etcd belongs to user 998, the restored files to user 1000'],
       },
-      output: '/var/lib/etcd',
-      program: { path: '/usr/bin/etcdutl', kind: 'etcdutl', version: '3.5.30', minor: 5 },
-      notes: ['/var/lib/etcd belongs to user 998, the restored files to user 1000'],
-    },
-    'head',
-    plain,
-  );
-  await expect(text).toMatchFileSnapshot('golden/restore.txt');
+      'head',
+      plain,
+    );
+
+  expectOneScreen(render());
+  await expect(verbosely(render)).toMatchFileSnapshot('golden/restore.txt');
 });
 
 test('progress is a bar in a terminal, and lines in a pipe', () => {

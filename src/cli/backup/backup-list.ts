@@ -36,7 +36,7 @@ export async function listBackups(flags: ListFlags): Promise<void> {
     const lostEnd = await findLostEnd(backups, sources.bookmarks, signal);
     notes.push(...describeLeads(backups, 0), ...describeLostEnd(lostEnd));
 
-    printChoice(backups, sources);
+    printChoice(backups);
 
     const json = {
       ...toJson(listing),

@@ -24,10 +24,10 @@ export async function findSources(flags: ArchiveFlags): Promise<HostSources> {
   return await findServedSources(await reachScheduler());
 }
 
-/** Says on stderr what is read, unless that is simply the only location. */
-export function printChoice(backups: Backups, { locations }: HostSources): void {
-  const { spool, isServed } = backups.chosen;
-  if (locations.length > 1 || spool !== null || isServed) printNote(describeChoice(backups));
+/** Says on stderr what is read, unless that is simply the first location. */
+export function printChoice(backups: Backups): void {
+  const { name, spool, isServed } = backups.chosen;
+  if (name === 'second' || spool !== null || isServed) printNote(describeChoice(backups));
 }
 
 /** Opens the backups for a command whose output is data, and says on stderr what it reads. */
@@ -41,7 +41,7 @@ export async function readBackups<T>(
     const sources = await findSources(flags);
     const backups = await openBackups(sources, wish, { onNote: printNote, signal });
 
-    printChoice(backups, sources);
+    printChoice(backups);
     for (const note of describeLeads(backups, backups.chosen.positions[0]?.epoch ?? 0)) printNote(note);
 
     const lostEnd = await findLostEnd(backups, sources.bookmarks, signal);

@@ -3,6 +3,7 @@ import { disagreementText } from '../../backup/restore/restore-proofs.ts';
 import { distanceText, writtenText } from '../../backup/restore/restore-timing.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
+import { details } from '../../runtime/log/details.ts';
 import type { BackupsOutcome } from '../../runtime/restore/restore-backups.ts';
 import type { RestoreOutcome } from '../../runtime/restore/run-restore.ts';
 import type { Paint } from '../common/colours.ts';
@@ -24,7 +25,9 @@ export function renderRestore(restored: BackupsOutcome, target: string, paint: P
     ['archive', `${outcome.archiveId} in ${outcome.place}`],
     ['full backup', `${full.name} at revision ${full.revision}`],
     ...passedOver.map(({ full: name, why }): Line => ['skipped', paint(`${name}: ${why}`, 'yellow')]),
-    ['log', `${countOf(outcome.events, 'event')} from ${countOf(outcome.segments, 'segment')}`],
+    ...details<Line>([
+      ['log', `${countOf(outcome.events, 'event')} from ${countOf(outcome.segments, 'segment')}`],
+    ]),
     ['users', 'users and roles are those of the full backup, because the log does not record them'],
     ...(outcome.method === 'splice'
       ? []
@@ -59,13 +62,13 @@ function raiseLines(outcome: BackupsOutcome): readonly Line[] {
   const { revision, headRevision, highestKnownRevision, unreadPlaces } = outcome;
   if (headRevision === revision) return [['not raised', 'this is an exact copy']];
 
-  const unread =
-    unreadPlaces === 0
-      ? ''
-      : `, but ${countOf(unreadPlaces, 'location or epoch', 'locations or epochs')} could not be read`;
+  const highest = `the highest known revision was ${highestKnownRevision}`;
+  const unread = countOf(unreadPlaces, 'location or epoch', 'locations or epochs');
   return [
     ['raised', `the current revision is now ${headRevision}; all earlier revisions are compacted`],
-    ['', `the highest known revision was ${highestKnownRevision}${unread}`],
+    ...(unreadPlaces === 0
+      ? details<Line>([['', highest]])
+      : [['', `${highest}, but ${unread} could not be read`] as const]),
   ];
 }
 
