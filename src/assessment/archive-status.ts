@@ -9,6 +9,7 @@ import {
 import { copySummary } from './copy-status.ts';
 import { againstWhat } from './evidence.ts';
 import {
+  asDetail,
   type Highlight,
   highlight,
   type Phrase,
@@ -89,13 +90,16 @@ export function archiveDetails(archive: PublishedArchive, atMs: number): readonl
     ...(waitingBytes === 0 ? [] : [`${formatBytes(waitingBytes)} in memory`]),
     ...(spooledBytes === 0 ? [] : [`${formatBytes(spooledBytes)} in the spool`]),
   ];
-  return [
+  const backlog = [
     statusLine('received', seenRevision === archivedRevision ? '' : `up to revision ${seenRevision}`),
     statusLine('buffered', buffered.join(', ')),
+  ];
+  return [
+    ...(archive.state === 'following' ? backlog.map(asDetail) : backlog),
     statusLine('last full backup', lastFullOf(archive, atMs)),
     statusLine('full backup due', fullWanted ?? ''),
     statusLine('next full backup', nextFullAtMs === null ? '' : timeOf(nextFullAtMs)),
-    statusLine('last hash', lastHashOf(archive, atMs)),
+    asDetail(statusLine('last hash', lastHashOf(archive, atMs))),
     verdictLine('last test restore', lastTestOf(archive, atMs), archive.lastVerification, atMs),
     ...listingLines('last listing', archive, atMs),
     ...storageLines('storage', archive.storage),
@@ -142,7 +146,7 @@ function listingLines(
   const { standing, text } = surveyOf(place);
   const later =
     last?.presentAtMs === undefined ? '' : `; the present was whole ${ageOf(atMs, last.presentAtMs)}`;
-  return [verdictLine(label, { standing, text: `${text}${later}` }, last, atMs)];
+  return [asDetail(verdictLine(label, { standing, text: `${text}${later}` }, last, atMs))];
 }
 
 function verdictLine(

@@ -1,5 +1,5 @@
 import type { PublishedStorage } from '../protocol/api/archive-view.ts';
-import { highlight, type StatusLine, statusLine } from './phrase.ts';
+import { asDetail, highlight, type StatusLine, statusLine } from './phrase.ts';
 
 export const NO_FENCE =
   'the server cannot fence, because it lacks If-None-Match: two schedulers that write at once can damage the log';
@@ -14,5 +14,5 @@ export function storageLines(label: string, storage: PublishedStorage | undefine
       ? ''
       : highlight(`packing or upgrading has failed, and is tried again: ${problem}`, 'warning'),
     canFence ? '' : highlight(NO_FENCE, 'warning'),
-  ].flatMap((text) => (text === '' ? [] : statusLine(label, text)));
+  ].flatMap((text) => (text === '' ? [] : asDetail(statusLine(label, text))));
 }

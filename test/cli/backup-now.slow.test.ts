@@ -120,10 +120,9 @@ describe('backup status', () => {
       "archive  /mnt/archive: archived up to revision 9007199254740993
         last full backup   001767237420000-00000002, revision 9007199254740900, 20.0 KiB, 23h47m ago, verified
         next full backup   2026-01-02T03:17:00Z
-        last hash          revision 9007199254740990, 4m5s ago
         last test restore  4d22h ago: revision 9007199254740000 verified against checksums and 12 hashes from etcd
-        last listing       4m5s ago: nothing is missing since the oldest full backup
       archive-gap: revisions 5 to 6 are not in it
+      To see what to do: etcd-mesos status --warnings
       "
     `);
     expect(renderArchive(sampleView(), plain)).toBe('archive  not configured\n');

@@ -109,6 +109,8 @@ test.for<[string, keyof typeof VIEWS, RegExp]>([
   ['status', 'a healthy cluster', /^etcd is healthy.* status --warnings [^\n]*\n$/s],
   ['status', 'a dead host', /^etcd is degraded.* member replace etcd-0 .* plan show recovery [^\n]*\n$/s],
   ['status', 'a lost quorum', /^etcd: this scheduler sees no quorum.* recover --host-off node-1/s],
+  ['backup status', 'a healthy cluster', /^archive .*last test restore[^\n]*\n$/s],
+  ['backup status', 'a lost quorum', /^archive /],
   [RECOVER, 'a lost quorum', /"all" keeps .* may\s+be\s+lost.*You confirm .*Recover now\?/s],
   ['recovery show', 'a healthy cluster', /^result +loss possible.*\n\nIf Kubernetes .* operators\.\n$/s],
   ['restore --into-cluster --to 17', 'a healthy cluster', /discards +every write .*Restore now\?/s],

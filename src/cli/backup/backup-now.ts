@@ -15,6 +15,7 @@ import { type Paint, paintFor } from '../common/colours.ts';
 import { printLine } from '../common/output.ts';
 import { forReader } from '../common/reader.ts';
 import { addQueryOptions, connect, mentionFollower, type QueryFlags } from '../common/scheduler-flags.ts';
+import { addVerboseOption } from '../common/verbose-option.ts';
 import { addOperationOptions, type OperationFlags } from '../operations/operation.ts';
 import { acrossRestart } from '../operations/scheduler-restart.ts';
 import { archiveLines } from '../status/archive-lines.ts';
@@ -36,7 +37,7 @@ export function registerSchedulerCommands(command: Command): void {
       '\nExit code: 0 if the backup was taken and verified, 1 if not. It waits for a\nservice that has just started.',
     )
     .action(takeNow);
-  mentionFollower(addQueryOptions(command.command('status')))
+  mentionFollower(addVerboseOption(addQueryOptions(command.command('status'))))
     .description('Show the archive’s state, lag and warnings')
     .addHelpText(
       'after',
@@ -113,12 +114,12 @@ async function showStatus(flags: QueryFlags, running: Command): Promise<void> {
 export function renderArchive(published: PublishedView, paint: Paint): string {
   const view = printableAll(published);
   const { archive, atMs } = view;
+  const warnings = problemsAt(view, 'warnings', 'archive');
   const lines = [
     `archive  ${paintPhrase(archiveSummary(archive), paint)}`,
     ...(archive === null ? [] : archiveLines(archiveDetails(archive, atMs), paint)),
-    ...problemsAt(view, 'warnings', 'archive').map(
-      (problem) => sentences`${paint(problem.code, 'yellow')}: ${readMessage(problem)}`,
-    ),
+    ...warnings.map((problem) => sentences`${paint(problem.code, 'yellow')}: ${readMessage(problem)}`),
+    ...(warnings.length === 0 ? [] : [sentences`To see what to do: ${command('status --warnings')}`]),
   ];
   return lines.map((line) => `${forReader(line)}\n`).join('');
 }
