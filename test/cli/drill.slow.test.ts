@@ -12,6 +12,7 @@ import {
   withRecoveryFigures,
 } from '../../src/protocol/api/drill-report.ts';
 import { LIVE_DRILLS } from '../../src/protocol/live-drill.ts';
+import { expectOneScreen, verbosely } from './one-screen.ts';
 import { runCli } from './run-cli.ts';
 
 const NOW_MS = Date.parse('2026-03-03T09:30:00Z');
@@ -68,6 +69,13 @@ it('a drill on no keys says so', () => {
   expect(lines).toContain('  your data       none: this drill proves nothing about your keys');
 });
 
+it.for([PASSED, FAILED, ABORTED])('the report of a drill that has $outcome fits one screen', (report) => {
+  const text = textOf(renderDrillReport(report, FAILED, plain));
+
+  expectOneScreen(text);
+  for (const problem of report.problems) expect(text).toContain(problem.slice(0, 15));
+});
+
 it('JSON has the recovery time and the recovery point under those names', () => {
   expect(withRecoveryFigures(PASSED)).toMatchObject({ recoveryTimeMs: 114_000, recoveryPointMs: 31 });
   expect(withRecoveryFigures(ABORTED)).toMatchObject({ recoveryTimeMs: null, recoveryPointMs: null });
@@ -75,13 +83,13 @@ it('JSON has the recovery time and the recovery point under those names', () => 
 
 it('reports, the summary and the history fit 80 columns', async () => {
   const all = [FAILED, PASSED, ABORTED];
-  const lines = [
+  const lines = verbosely(() => [
     renderDrillReport(PASSED, FAILED, plain),
     renderDrillReport(FAILED, null, plain),
     renderDrillReport(ABORTED, null, plain),
     renderSummary(all, plain),
     renderHistory(all, NOW_MS, plain),
-  ].flatMap((section) => [...section, '-'.repeat(80)]);
+  ]).flatMap((section) => [...section, '-'.repeat(80)]);
   expect(lines.filter((line) => line.length > 80)).toEqual([]);
   await expect(textOf(lines)).toMatchFileSnapshot('golden/drill-reports.txt');
 });

@@ -7,6 +7,7 @@ import { textOf } from '../../src/cli/common/text-layout.ts';
 import { renderDrillReport } from '../../src/cli/drill/drill-report.ts';
 import { renderSummary } from '../../src/cli/drill/drill-tables.ts';
 import type { DrillReport } from '../../src/protocol/api/drill-report.ts';
+import { wantDetails } from '../../src/runtime/log/details.ts';
 import { etcdBinaries } from '../real-etcd/binaries.ts';
 
 /*
@@ -28,7 +29,7 @@ process.on('SIGINT', () => undefined);
 
 for (const binary of binaries) {
   const args = [...(given.length > 0 ? given : ['all']), '--no-scheduler', '--json', '--etcd-binary', binary];
-  const child = spawn(process.execPath, [PROGRAM, 'drill', 'run', ...args], {
+  const child = spawn(process.execPath, [PROGRAM, 'drill', 'run', '--verbose', ...args], {
     stdio: ['ignore', 'pipe', 'inherit'],
     env: { ...process.env, ETCD_MESOS_ARCHIVE: undefined },
   });
@@ -43,5 +44,6 @@ for (const binary of binaries) {
 }
 
 const failed = reports.filter(({ outcome }) => outcome !== 'passed');
+wantDetails(true);
 const details = failed.flatMap((report) => ['', ...renderDrillReport(report, null, paint)]);
 process.stdout.write(textOf([...details, '', ...renderSummary(reports, paint)]));

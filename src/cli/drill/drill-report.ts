@@ -10,6 +10,7 @@ import type {
   DrillWatcher,
   DrillWrites,
 } from '../../protocol/api/drill-report.ts';
+import { details } from '../../runtime/log/details.ts';
 import type { Colour, Paint } from '../common/colours.ts';
 import { labelledLines, paragraph } from '../common/text-layout.ts';
 
@@ -44,8 +45,8 @@ export function renderDrillReport(
       '  ',
     );
   const sections = [
-    barsOf(report),
-    labelled([...findings(report), ...trend(report, previous)]),
+    details(barsOf(report)),
+    labelled([...findings(report), ...details(trend(report, previous))]),
     labelled([
       ...problems.map((text) =>
         statusLine(outcome === 'aborted' ? 'reason' : 'PROBLEM', highlight(text, 'bad')),
@@ -186,11 +187,10 @@ function trend({ startedAtMs }: DrillReport, previous: DrillReport | null): read
 /** What the times of a copy depend on. */
 function caveats({ timeouts, notes }: DrillReport): readonly StatusLine[] {
   const texts = [...timeouts.map(describeTimeout), ...notes];
+  const machine =
+    'depend on this machine: all members share its processors and its disk, and no network lies between them.';
   return [
-    statusLine(
-      'these times',
-      'depend on this machine: all members share its processors and its disk, and no network lies between them.',
-    ),
+    ...details([statusLine('these times', machine)]),
     statusLine('in production', texts.join(' ') || 'No shortened timeout played a part.'),
   ];
 }

@@ -20,6 +20,7 @@ import { parseClusterSize, parsePath } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
 import { addConnectionOptions, connect, etcdPasswordOption } from '../common/scheduler-flags.ts';
 import { textOf } from '../common/text-layout.ts';
+import { addVerboseOption } from '../common/verbose-option.ts';
 import { SHARED_HEADINGS } from '../help/headings.ts';
 import { INTERRUPTED } from '../operations/operation.ts';
 import { renderDrillReport } from './drill-report.ts';
@@ -63,7 +64,7 @@ export function registerRun(command: Command): void {
       'Fail if the writes of a longer period are lost; 0 allows none',
       parseLimit,
     );
-  addArchiveOptions(command, { isOptional: true })
+  addArchiveOptions(addVerboseOption(command), { isOptional: true })
     .optionsGroup('The drill cluster:')
     .option(
       '--snapshot <file>',

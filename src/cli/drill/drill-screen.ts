@@ -3,6 +3,7 @@ import { printable } from '../../base/printable-text.ts';
 import { DRILLS } from '../../drills/catalog.ts';
 import type { DrillPlace } from '../../protocol/api/drill-report.ts';
 import type { DrillListener } from '../../runtime/drills/run-drills.ts';
+import { wantsDetails } from '../../runtime/log/details.ts';
 import type { ProgressStream } from '../backup/progress.ts';
 import { paintFor } from '../common/colours.ts';
 import { COLUMNS, labelledLines, paragraph, textOf } from '../common/text-layout.ts';
@@ -41,13 +42,18 @@ export function createDrillScreen(
     clear,
     note: (text) => print(paragraph(text)),
     begins: (name) => {
+      // What a live drill breaks is what the operator consents to.
+      if (place === 'copy' && !wantsDetails()) return;
+
       const { breaks = '', risks = '' } = DRILLS.find((drill) => drill.name === name) ?? {};
       const about = announced.has(name) ? [] : [statusLine('breaks', breaks), statusLine('risks', risks)];
       announced.add(name);
       print(['', `${paint(name, 'bold')}, ${WHERE[place]}`, ...labelledLines(about, paint, '  ')]);
     },
-    happened: (text, sinceMs) =>
-      print(paragraph(text, TIME_COLUMNS + 1).map((line, at) => timeOf(at === 0 ? sinceMs : null) + line)),
+    happened: (text, sinceMs) => {
+      if (!wantsDetails()) return;
+      print(paragraph(text, TIME_COLUMNS + 1).map((line, at) => timeOf(at === 0 ? sinceMs : null) + line));
+    },
     waiting: (what, sinceMs) => {
       if (!canRedraw) return;
       const line = `${timeOf(sinceMs)}waiting for ${printable(what)}`.slice(

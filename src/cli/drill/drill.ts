@@ -17,6 +17,7 @@ import {
   type QueryFlags,
 } from '../common/scheduler-flags.ts';
 import { textOf } from '../common/text-layout.ts';
+import { addVerboseOption } from '../common/verbose-option.ts';
 import { renderDrillReport } from './drill-report.ts';
 import { registerRun } from './drill-run.ts';
 import { renderCatalog, renderHistory } from './drill-tables.ts';
@@ -32,7 +33,7 @@ export function register(command: Command): void {
     .description('List the results of past drills')
     .argument('[name]', 'Only the results of this drill', parseNonEmpty)
     .action(history);
-  addQueryOptions(command.command('show'))
+  addVerboseOption(addQueryOptions(command.command('show')))
     .description('Show the report of a past drill')
     .argument('[id]', 'The ID from `drill history`, or a drill’s name; default: the newest', parseNonEmpty)
     .action(show);

@@ -22,7 +22,7 @@ export interface DrillCommand {
 }
 
 export function startDrill(args: readonly string[], environment: NodeJS.ProcessEnv = {}): DrillCommand {
-  const child = spawn(process.execPath, [PROGRAM, 'drill', 'run', '--json', ...args], {
+  const child = spawn(process.execPath, [PROGRAM, 'drill', 'run', '--json', '--verbose', ...args], {
     env: { PATH: process.env['PATH'], AWS_EC2_METADATA_DISABLED: 'true', ...environment },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
