@@ -3,11 +3,12 @@ import { hasAllMembers } from '../../assessment/conditions.ts';
 import { countOf } from '../../base/quantities.ts';
 import { commandAnswerSchema } from '../../protocol/api/answers.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import { addVerboseOption } from '../common/verbose-option.ts';
 import { addOperationOptions, type OperationFlags, operate, type Result } from './operation.ts';
 
 export function register(command: Command): void {
   command.argument('<members>', 'The new number of members: 1, 3, 5 or 7', parseSize);
-  addOperationOptions(command, { waits: false })
+  addOperationOptions(addVerboseOption(command), { waits: false })
     .addHelpText(
       'after',
       `
@@ -21,7 +22,7 @@ previous number.`,
         path: '/v1/scale',
         body: { size },
         parse: (text) => commandAnswerSchema.parse(JSON.parse(text)),
-        follow: () => ({ slots: null, resultIn: (view) => resultIn(size, view) }),
+        follow: () => ({ slots: null, isBrief: true, resultIn: (view) => resultIn(size, view) }),
       });
     });
 }
