@@ -24,7 +24,7 @@ test.for(PLATFORMS)(
       site.edit({ master: site.master() }, file);
     const disturbed = await threeStarts(site, printed, async (flags) => {
       await site.run(': >deaths');
-      const command = `NODE_OPTIONS=--import=${KILLER} etcd-mesos start --config etcd ${site.platform.startFlags} ${flags}`;
+      const command = `NODE_OPTIONS=--import=${KILLER} etcd-mesos start --verbose --config etcd ${site.platform.startFlags} ${flags}`;
       let result = await site.attempt(command);
       while (result.code === KILLED) result = await site.attempt(command);
       succeeded(result);

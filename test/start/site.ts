@@ -126,7 +126,7 @@ export async function openSite<P extends TestPlatform>(
         `etcd-mesos init --config ${name} --no-check --master ${mesos.masterUrl} ${sizes} ${platform.initFlags} ${flags}`,
       ),
     start: (flags = '', name = 'etcd') =>
-      attempt(`etcd-mesos start --config ${name} ${platform.startFlags} ${flags}`),
+      attempt(`etcd-mesos start --verbose --config ${name} ${platform.startFlags} ${flags}`),
     /** Runs the delivery that a command has printed, if it has printed one. */
     copyAsPrinted: (output: string, agents = 'a b') =>
       attempt(`AGENTS='${agents}' ${/etcd-mesos deliver --config \/\S+/.exec(output)?.[0] ?? ':'}`),

@@ -16,6 +16,7 @@ import { configOption } from '../common/directory-defaults.ts';
 import { parserOf } from '../common/option-values.ts';
 import { readRows } from '../common/read-rows.ts';
 import { forReader, readConfiguration } from '../common/reader.ts';
+import { addVerboseOption } from '../common/verbose-option.ts';
 import { conflictIn, type ProxyFlags, proxyOptions, roleOptionsOf } from '../proxy/proxy-flags.ts';
 
 interface Flags {
@@ -39,8 +40,8 @@ After a lost site (docs/lost-site.md):
   etcd-mesos start --config ~/etcd --master 10.1.0.1:5050 --bootstrap=restore`;
 
 export function register(command: Command): void {
-  command
-    .addOption(configOption('The configuration directory that init wrote').makeOptionMandatory())
+  command.addOption(configOption('The configuration directory that init wrote').makeOptionMandatory());
+  addVerboseOption(command)
     .addOption(new Option('--dry-run', 'Print the plan, and change nothing').conflicts('rehearseInto'))
     .addOption(
       new Option('--wait', 'Also wait until all members have the change').conflicts([

@@ -1,5 +1,6 @@
 import { describeError } from '../../base/errors.ts';
 import { printable } from '../../base/printable-text.ts';
+import { eraseWaitingLine } from '../../runtime/log/waiting-line.ts';
 import { SetupError } from '../setup/setup.ts';
 import { shownValue } from './changes.ts';
 import { describeDifferences } from './differences.ts';
@@ -30,6 +31,7 @@ function summaryOf({ service, reasons }: Plan): readonly string[] {
 /** @param edits what is changed in the directory */
 export function printPlan(plan: Plan, edits: readonly Step[]): void {
   const steps = [...plan.steps, ...edits, ...plan.service.tidy].map(({ text }) => `  would ${text}`);
+  eraseWaitingLine();
   for (const line of [...summaryOf(plan), ...steps]) process.stdout.write(`${printable(line)}\n`);
 }
 

@@ -28,5 +28,5 @@ function createStep(file: string, text: string): Step {
       });
     await write.run();
   };
-  return { text: write.text, run: create };
+  return { text: write.text, run: create, editsDirectory: true };
 }

@@ -33,6 +33,8 @@ export interface Wanted extends Setup {
 export interface Step {
   /** Has no secret. */
   readonly text: string;
+  /** Set if it changes the operator's own files. Any other step is a detail. */
+  readonly editsDirectory?: true;
   run(): Promise<void>;
 }
 

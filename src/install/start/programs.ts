@@ -1,10 +1,12 @@
 import { hideCredentials } from '../../base/hide-credentials.ts';
 import { printable } from '../../base/printable-text.ts';
 import { lineOf } from '../../base/shell-quote.ts';
+import { eraseWaitingLine } from '../../runtime/log/waiting-line.ts';
 import { attempt, type RunOptions } from '../../runtime/machine/run-program.ts';
 import { SetupError } from '../setup/setup.ts';
 
 export function say(text: string): void {
+  eraseWaitingLine();
   for (const line of text.split('\n')) process.stderr.write(`${printable(line)}\n`);
 }
 

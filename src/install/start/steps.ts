@@ -2,6 +2,7 @@ import { chmod, chown, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { lineOf } from '../../base/shell-quote.ts';
 import { DRAFT_SUFFIX, syncDirectory, writeSynced } from '../../member/durable-file.ts';
+import { wantsDetails } from '../../runtime/log/details.ts';
 import { fileChunks } from '../../runtime/machine/file-hash.ts';
 import { readTextFile } from '../../runtime/machine/text-file.ts';
 import { withJsonValue } from '../../text/json-text.ts';
@@ -11,7 +12,7 @@ import type { Waiter } from './waiting.ts';
 
 export async function apply(steps: readonly Step[], waiter: Waiter): Promise<void> {
   for (const step of steps) {
-    say(`+ ${step.text}`);
+    if (step.editsDirectory === true || wantsDetails()) say(`+ ${step.text}`);
     await waiter.wait(`for this step: ${step.text}`, step.run());
   }
 }
@@ -66,5 +67,5 @@ export async function editSteps(file: string, values: Settings): Promise<readonl
     before,
   );
   const text = `set ${Object.keys(values).join(' and ')} in ${file}`;
-  return when(after !== before, { ...writeStep(file, after), text });
+  return when(after !== before, { ...writeStep(file, after), text, editsDirectory: true });
 }

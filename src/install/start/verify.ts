@@ -3,6 +3,7 @@ import { MINUTE_MS } from '../../base/duration.ts';
 import { plainPart, readMessage } from '../../base/message.ts';
 import { needOf } from '../../protocol/api/command-needs.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import { eraseWaitingLine } from '../../runtime/log/waiting-line.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
 import { SetupError } from '../setup/setup.ts';
 import { isSwitchGoingOn } from './closing.ts';
@@ -204,5 +205,7 @@ export async function showStatus(scheduler: Scheduler, waiter: Waiter): Promise<
   const { stdout, failure } = await waiter.wait('for the cluster’s status', attempt(command.run));
   if (stdout === '' && failure !== null)
     throw new SetupError('step-failed', `the cluster serves, but ${command.typed} failed: ${failure}`);
+
+  eraseWaitingLine();
   process.stdout.write(stdout);
 }

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/ports.ts';
+import { hasWaitingLine, updateWaitingLine } from '../../runtime/log/waiting-line.ts';
 import { say } from './programs.ts';
 
 /* Every wait of `start` says what it waits for: soon, and again when that changes. */
@@ -13,7 +14,7 @@ export interface Waiter {
    * @param what follows the word “waiting”
    */
   wait<T>(what: string, work: Promise<T>): Promise<T>;
-  /** For a loop. Returns a function that takes the causes of each round, and prints those that the round before lacked. */
+  /** For a loop. Returns a function that takes the causes of each round, and shows them. A pipe gets only the new ones. */
   createReport(): (causes: readonly string[]) => void;
 }
 
@@ -22,7 +23,10 @@ export function createWaiter(clock: Clock): Waiter {
   let last = { message: '', startMs: Number.NEGATIVE_INFINITY };
   const sayWaiting = (message: string, startMs: number): void => {
     last = { message, startMs };
-    say(`waiting: ${message}`);
+
+    const line = `waiting: ${message.replace(/^waiting /, '')}`;
+    if (hasWaitingLine(process.stderr)) updateWaitingLine(process.stderr, line);
+    else say(line);
   };
 
   return {
@@ -44,6 +48,8 @@ export function createWaiter(clock: Clock): Waiter {
     createReport() {
       let shown = new Set<string>();
       return (causes) => {
+        if (hasWaitingLine(process.stderr)) return sayWaiting(causes.join('; '), clock.monotonicMs());
+
         const present = new Set<string>();
         for (const cause of causes) {
           const kind = withoutCounts(cause);

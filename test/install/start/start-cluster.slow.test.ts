@@ -11,6 +11,8 @@ import { type StartRequest, startCluster } from '../../../src/install/start/star
 import { createWaiter } from '../../../src/install/start/waiting.ts';
 import type { PublishedPlan, PublishedView } from '../../../src/protocol/api/view.ts';
 import { createOrderKey } from '../../../src/protocol/signature.ts';
+import { wantDetails } from '../../../src/runtime/log/details.ts';
+import { expectOneScreen } from '../../cli/one-screen.ts';
 import { sampleArchive, sampleView } from '../../framework/sample-view.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { clock } from '../../wait.ts';
@@ -37,6 +39,7 @@ beforeEach(() => {
 
   printed = '';
   inspected = [];
+  wantDetails(true);
   for (const stream of [process.stdout, process.stderr]) {
     vi.spyOn(stream, 'write').mockImplementation((text) => {
       printed += String(text);
@@ -46,6 +49,7 @@ beforeEach(() => {
 });
 afterEach(() => {
   vi.restoreAllMocks();
+  wantDetails(false);
   rmSync(directory, { recursive: true });
 });
 
@@ -121,6 +125,14 @@ async function start({ inspect, backupFails, running, ...given }: Case): Promise
 }
 
 const stepsTaken = (): readonly string[] => printed.match(/(?<=^\+ ).*/gm) ?? [];
+
+test('without --verbose, a start fits one screen, and names only the steps that concern the operator', async () => {
+  wantDetails(false);
+  await start({ master: ['http://127.0.0.1:2'], movesSite: true });
+
+  expect(stepsTaken()).toEqual([`set master in ${directory}/options.json`, 'backup now']);
+  expectOneScreen(printed);
+});
 
 test('a start observes once, and takes the steps that a dry run prints', async () => {
   await start({ master: ['http://127.0.0.1:2'], movesSite: true, isDryRun: true });

@@ -22,6 +22,11 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
+test('a cause that begins with the word does not say it twice', () => {
+  waiter.createReport()(['waiting for a majority']);
+  expect(printed).toEqual(['waiting: for a majority']);
+});
+
 test('a slow wait says what it is for, and a quick one says nothing', async () => {
   const waits = [
     waiter.wait('for the quick one', clock.sleep(500)),
