@@ -59,6 +59,8 @@ interface Opened {
   readonly remembered: Versions | null;
   /** The loss that a lower version shows. */
   readonly setback: readonly FoundLoss[];
+  /** It is a copy's that had lost its mount, and has it again. */
+  readonly isBack: boolean;
 }
 
 const TRIES_MAX = 5;
@@ -78,6 +80,8 @@ export class PlaceCheck {
   /** A log that is too long to be listed whole is listed after each full backup in turn. */
   #turn = 0;
   #suspected: readonly string[] = [];
+  /** What the last survey has found. So a writer whose start cannot change the catalogue holds up only one. */
+  #wasBack = false;
   /** What only the first location has, or `null` until the two have been compared. */
   lacks: readonly FoundLoss[] | null = null;
   /** Why the location may be a bare mount point, however long ago it was found empty or older (rule F12). */
@@ -102,13 +106,24 @@ export class PlaceCheck {
     this.#present = null;
   }
 
-  /** Surveys the place. Returns `null` if others keep changing it, so that a loss cannot be told from a pruning. */
-  async checkWhole(stored: Archive, reported: Reported, signal: AbortSignal): Promise<WholeCheck | null> {
+  /**
+   * Surveys the place. Returns `null` if others keep changing it, so that a loss cannot be told from a pruning. Returns
+   * `remounted` if the writer must start again first, because what it has reported is on the disk below the mount.
+   */
+  async checkWhole(
+    stored: Archive,
+    reported: Reported,
+    signal: AbortSignal,
+  ): Promise<WholeCheck | 'remounted' | null> {
     const archive = forReading(stored);
     this.#turn += 1;
 
     for (let tries = 1; tries <= TRIES_MAX; tries += 1) {
       const opened = await this.#open(archive, reported, signal);
+      const isRemounted = opened.isBack && !this.#wasBack;
+      this.#wasBack = opened.isBack;
+      if (isRemounted) return 'remounted';
+
       const { catalogue, check } = await this.#survey(archive, opened, reported, signal);
 
       // What a pruning is deleting may seem to be a hole, so new damage must be seen twice.
@@ -188,7 +203,8 @@ export class PlaceCheck {
       ...carried,
     ];
 
-    return { stored, remembered, catalogue: { ...own, losses }, setback: hasGoneBack ? [setback] : [] };
+    const catalogue = { ...own, losses };
+    return { stored, remembered, catalogue, setback: hasGoneBack ? [setback] : [], isBack };
   }
 
   #placeOf({ id }: Archive): Place {

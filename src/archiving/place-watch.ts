@@ -19,7 +19,7 @@ export type ArchiveWindow = { readonly atMs: number } & (
   | { readonly problem: string }
 );
 
-export interface WatchedPlace extends Pick<KeptPlace, 'progress'> {
+export interface WatchedPlace extends Pick<KeptPlace, 'progress' | 'reopen'> {
   readonly place: Pick<KeptPlace['place'], 'name' | 'open'> & {
     readonly access: CheckedAccess;
   };
@@ -231,6 +231,11 @@ export class PlaceWatch {
 
         const check = await this.#check.checkWhole(archive, reported, signal);
         if (check === null) throw new Error('it changes faster than it can be listed');
+        if (check === 'remounted') {
+          this.#known = null;
+          this.#kept.reopen();
+          return;
+        }
 
         const { survey, ...found } = check;
         this.#known = { atMs: began.wallMs, before, survey };

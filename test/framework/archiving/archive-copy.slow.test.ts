@@ -214,7 +214,7 @@ test('a copy that is not mounted at a restart is filled with a warning, which ou
   }
 });
 
-test.for(['while it runs', 'at a restart'])(
+test.for(['while it runs', 'just before a survey', 'at a restart'])(
   'the warning about a copy that was not mounted ends once it is mounted again %s',
   async (when) => {
     const { clock, member, second, kept, access, begin, copied, until } = setUp();
@@ -223,7 +223,7 @@ test.for(['while it runs', 'at a restart'])(
 
     let last = kept;
     const copy = () => last.archiving.view().copy;
-    const mount = async (objects: ReadonlyMap<string, Buffer>, restarts: boolean) => {
+    const mount = async (objects: ReadonlyMap<string, Buffer>, restarts: boolean, writes = 3) => {
       if (restarts) {
         last.stop.abort();
         await clock.during(last.done);
@@ -234,7 +234,7 @@ test.for(['while it runs', 'at a restart'])(
       if (restarts) last = begin({ ...last.record, generation: last.record.generation + 1 }, access);
 
       const mountedAtMs = clock.wallMs();
-      member.write(3);
+      member.write(writes);
       await until(() => copy()?.copiedRevision === String(member.revision));
       await until(
         () => (copy()?.lastSurvey?.atMs ?? 0) > mountedAtMs && copy()?.lastSurvey?.reachesPresent === true,
@@ -247,7 +247,11 @@ test.for(['while it runs', 'at a restart'])(
       const mounted = await mount(bare, true);
       expect(copy()?.lastSurvey?.damage).toEqual([expect.stringContaining(problem)]);
 
-      bare = await mount(mounted, when === 'at a restart');
+      const isIdle = when === 'just before a survey';
+      const surveyAtMs = (copy()?.lastSurvey?.atMs ?? 0) + MINUTE_MS;
+      if (isIdle) await until(() => clock.wallMs() >= surveyAtMs - 1000);
+
+      bare = await mount(mounted, when === 'at a restart', isIdle ? 0 : 3);
       expect(copy()?.lastSurvey?.damage).toEqual([]);
     }
   },

@@ -56,6 +56,7 @@ function startService(
         ...sampleView({ archivedRevision: String(service.head) }),
         lastFull: { name: service.full },
       }),
+      reopen: () => undefined,
       shared: { passes, versions, pace: undefined, clock, log: silentLogger, ended: never },
     });
   };

@@ -42,6 +42,7 @@ function startWorld(takesMs: number, outcome: 'fails' | 'succeeds') {
   const watch = new PlaceWatch({
     place: { name: 'archive', open, access: { location: 'there' } },
     progress: () => world.view,
+    reopen: () => undefined,
     shared,
   });
   return world;
