@@ -53,7 +53,7 @@ function stateWarnings({
     const way =
       copy === undefined || copy.state === 'refused'
         ? ''
-        : sentences` To go on with the second backup location instead, set ${option('--archive')} to ${copy.place}.`;
+        : sentences` To go on with the second backup location instead, set ${option('--archive')} to ${copy.place}, and ${option('--archive-copy')} to an empty location.`;
     const message = sentences`writes to the archive ${place} are suspended until an operator fixes this problem${why}${way}`;
     return [{ code: 'archive-refused', message }];
   }

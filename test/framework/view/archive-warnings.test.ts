@@ -69,6 +69,23 @@ test.for<[string, Partial<PublishedArchive>]>([
   expect(one).toMatchSnapshot();
 });
 
+test('the advice to go on with the second location also replaces that, because the two must differ', () => {
+  const copy = {
+    place: '/mnt/copy',
+    state: 'following',
+    problem: null,
+    copiedRevision: '80',
+    nextTestAtMs: null,
+    testObstacle: null,
+    lagMs: 0,
+    lastVerification: null,
+  } as const;
+
+  expect(warningsFor(sampleArchive({ state: 'refused', problem: 'it is empty.', copy }))).toEqual([
+    expect.stringContaining('set --archive to /mnt/copy, and --archive-copy to an empty location.'),
+  ]);
+});
+
 test('a full backup is not late until an hour after it was due', () => {
   expect(warningsFor(sampleArchive({ nextFullAtMs: NOW_MS - 3_599_000 }))).toEqual([]);
 });
