@@ -20,8 +20,10 @@ export class Copier {
   readonly #reports = new Set<string>();
   /** The pins whose backups have been looked for in the copy. */
   readonly #pins = new Set<string>();
-  /** Of the epochs that have ended or have a pin, as this copier has first found them. */
+  /** Of the epochs that have ended, as this copier has first found them. */
   readonly #relations = new Map<number, Relation>();
+  /** Of each pin's epoch when the pin was first seen. By then, an older disk may have taken the original's place. */
+  readonly #relationsAtPins = new Map<string, Relation>();
   /** The newest epoch, or `null` until the first call has reached one. */
   current: EpochCopier | null = null;
 
@@ -80,8 +82,13 @@ export class Copier {
   }
 
   /** The backup of another history must not join the copy's log, and a copy that goes further has another end to pin. */
-  async #takesPin({ name, epoch }: Pin): Promise<boolean> {
-    const relation = await this.#compare(epoch);
+  async #takesPin(pin: Pin): Promise<boolean> {
+    const { name, epoch } = pin;
+    const id = JSON.stringify(pin);
+    const relation =
+      this.#relationsAtPins.get(id) ?? (await compareEpoch(this.#options, epoch, this.#signal));
+    this.#relationsAtPins.set(id, relation);
+
     const isEndPin = isFollowed(this.#options.from) && name === endPinName(epoch);
 
     return relation !== 'other' && !(relation === 'ahead' && isEndPin);

@@ -4,6 +4,7 @@ import { Copier } from '../../../src/backup/copy/copier.ts';
 import { openCopy } from '../../../src/backup/copy/open-copy.ts';
 import { epochPrefix, segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { type Archive, beginEpoch, openArchive } from '../../../src/backup/log/archive.ts';
+import { changeRetention, readRetention } from '../../../src/backup/log/stored-retention.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { clock } from '../../wait.ts';
@@ -101,6 +102,36 @@ test('`backup copy` of a follower’s archive leaves a forked epoch alone, and c
     restorable: { revision: '120' },
     copyProblems: [expect.stringContaining('of epoch 1 is missing')],
   });
+});
+
+/** Returns the pinned backup's name. */
+async function endAfter(count: number, history: SampleHistory): Promise<string> {
+  await history.write(count);
+  const { name: full } = await history.full();
+  const pins = [{ name: 'end-of-epoch-1', epoch: 1, full, atMs: count }];
+
+  await changeRetention(history.archive, () => ({ pins }), never);
+  return full;
+}
+
+test('a running copier does not take the end pin of an older disk', async () => {
+  const [mounted, older, to] = [
+    createMemoryArchiveStore(),
+    createMemoryArchiveStore(),
+    createMemoryArchiveStore(),
+  ];
+  const original = await SampleHistory.begin(mounted);
+  const last = await endAfter(10, original);
+  const copier = await openCopier({ ...original.archive, owner: 'follower-a1' }, to);
+  await copier.copyAll();
+
+  await endAfter(5, await SampleHistory.begin(older));
+  mounted.objects.clear();
+  for (const [key, bytes] of older.objects) mounted.objects.set(key, bytes);
+  await Promise.allSettled([copier.copyAll()]);
+
+  const { pins } = await readRetention(await openArchive(to, { archiveId: null, owner: null }, never), never);
+  expect(pins).toMatchObject([{ full: last, atMs: 10 }]);
 });
 
 test('a gap follows an end of the copy that the original has lost', async () => {
