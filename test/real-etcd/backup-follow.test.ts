@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { FOLLOWER_PREFIX } from '../../src/backup/follow/follower-names.ts';
@@ -95,7 +95,7 @@ test.concurrent('--check creates nothing, and works beside the follower', async 
   expect(await check(newKey)).toMatch(/^exit 0.*has a quorum.*no archive yet/s);
   expect(readdirSync(path('.'))).toEqual(before);
 
-  follow();
+  const stop = follow();
   await awaitAnswer('health', { healthy: true });
   expect(await check()).toMatch(/^exit 0.*holds a follower’s.*holds the archive/s);
 
@@ -121,6 +121,11 @@ test.concurrent('--check creates nothing, and works beside the follower', async 
     expect(await check(flags), flags).toMatch(expected);
 
   await awaitAnswer('health', { healthy: true });
+
+  await stop();
+  renameSync(path('archive'), path('moved'));
+  mkdirSync(path('archive'));
+  expect(await check(`--archive ${path('moved')} --archive-copy ${path('archive')}`)).toMatch(/^exit 0/);
 });
 
 test.concurrent('an archive that is unencrypted by default fails no monitor', async (context) => {

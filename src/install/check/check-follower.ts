@@ -148,7 +148,8 @@ async function readLocation(
   // A state that cannot be read has its own line.
   const state = await readFollowerState(options.stateDir).catch(() => null);
   const wanted = { location: location.archive, givenUp: options.archiveGivenUp };
-  const known = knownArchiveOf(state?.archive ?? null, wanted);
+  // The second location may be empty, also if it used to be the first.
+  const known = of === 'archive' ? knownArchiveOf(state?.archive ?? null, wanted) : null;
 
   const opener = await openerOf(location, of, clock);
   return await openFollowedArchive(await opener.openToRead(signal), known, signal);
