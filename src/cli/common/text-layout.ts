@@ -9,6 +9,8 @@ import type { Paint } from './colours.ts';
 import { currentReader, forReader } from './reader.ts';
 
 export const COLUMNS = 80;
+/** Tables and lists may be wider than prose. */
+export const SCREEN_COLUMNS = 100;
 
 /** Stands for a space at which no line may break. Printable text never contains it. */
 const GLUE = '\0';

@@ -6,10 +6,10 @@ import type { ObjectKey } from '../../undo/kubernetes/keys.ts';
 import { findKind } from '../../undo/kubernetes/kinds.ts';
 import { keyText, objectText } from '../../undo/kubernetes/names.ts';
 import { hasOwner, type KubeObject } from '../../undo/kubernetes/objects.ts';
+import { SCREEN_COLUMNS } from '../common/text-layout.ts';
 
 /* Lists of Kubernetes' objects, in kubectl's words. */
 
-export const SCREEN_COLUMNS = 100;
 const COUNT_COLUMNS = 7;
 
 /** A key as people read it: the name of its object, if it has one. */

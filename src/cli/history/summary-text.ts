@@ -9,8 +9,9 @@ import { type Accident, rootObjects } from '../../undo/summary/accidents.ts';
 import type { Deletion } from '../../undo/summary/deletions.ts';
 import type { Edit } from '../../undo/summary/edits.ts';
 import type { Conclusions, ListedAccident } from '../../undo/summary/summary.ts';
+import { SCREEN_COLUMNS } from '../common/text-layout.ts';
 import { fieldsText } from './field-text.ts';
-import { countKinds, namesByKind, SCREEN_COLUMNS } from './object-lists.ts';
+import { countKinds, namesByKind } from './object-lists.ts';
 import type { SummaryCommands } from './summary-commands.ts';
 import { PROTECT_FIRST, retainCommands } from './volume-patches.ts';
 

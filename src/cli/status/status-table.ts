@@ -24,13 +24,12 @@ import { details, wantsDetails } from '../../runtime/log/details.ts';
 import type { Paint } from '../common/colours.ts';
 import { dcosMode, howToRemoveService } from '../common/dcos-mode.ts';
 import { applyLines, forReader } from '../common/reader.ts';
-import { wantedLines } from '../common/text-layout.ts';
+import { SCREEN_COLUMNS, wantedLines } from '../common/text-layout.ts';
 import { archiveLines } from './archive-lines.ts';
 import { renderOutage } from './outage-screen.ts';
 import { paintLine, paintPhrase } from './paint-phrase.ts';
 
 const SUMMARY_LABEL_WIDTH = 9;
-const TABLE_COLUMNS = 100;
 
 export interface StatusOptions {
   /** Prints only the health, the members and the operations in progress. Default: false. */
@@ -46,7 +45,7 @@ export interface StatusOptions {
 /** The output of `etcd-mesos status`. */
 export function renderStatus(published: PublishedView, paint: Paint, options: StatusOptions = {}): string {
   const { brief = false, explainsWarnings = false } = options;
-  const { columns = wantsDetails() ? Number.POSITIVE_INFINITY : TABLE_COLUMNS } = options;
+  const { columns = wantsDetails() ? Number.POSITIVE_INFINITY : SCREEN_COLUMNS } = options;
   const { commandLine = (command: string) => `etcd-mesos ${command}` } = options;
   const view = printableAll(published);
   const headline = `${paint(view.framework.name, 'bold')} ${paintPhrase(healthPhrase(view), paint)}`;
