@@ -95,7 +95,8 @@ async function removesToken(
     expect(refusal).toContain('still apply: roles on');
     succeeded(await copyAsPrinted(refusal, agent));
   }
-  succeeded(await start());
+  // An agent's file has taken effect by now, but elsewhere `start` delivers it.
+  expect(succeeded(await start())).toContain(hasAgents ? 'No restart of' : 'roles has changed');
   expect(failed(await attempt(asBob))).toContain('token is wrong');
 }
 
