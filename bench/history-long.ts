@@ -2,13 +2,14 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ARCHIVER_LIMITS } from '../src/backup/archiver/archiver-limits.ts';
-import { EPOCHS_PREFIX, INDEX_PREFIX, logPrefix } from '../src/backup/format/object-keys.ts';
+import { EPOCHS_PREFIX, INDEX_PREFIX } from '../src/backup/format/object-keys.ts';
 import { Indexer } from '../src/backup/key-index/indexer.ts';
-import { type Archive, beginEpoch, createArchive } from '../src/backup/log/archive.ts';
+import { type Archive, beginEpoch, createArchive, openArchive } from '../src/backup/log/archive.ts';
 import { putFull } from '../src/backup/log/full.ts';
 import { LogWriter } from '../src/backup/log/log-writer.ts';
-import { type ArchiveStore, partsOf, readWhole } from '../src/backup/store/store-port.ts';
+import { type ArchiveStore, type ListedObject, partsOf } from '../src/backup/store/store-port.ts';
 import { Packer } from '../src/backup/upkeep/packer.ts';
+import { mapAhead } from '../src/base/map-ahead.ts';
 import { INDEX_RULES } from '../src/undo/summary/edit-marks.ts';
 import { eventsOf } from '../test/backup/backend/history-model.ts';
 import { CountingBucket } from '../test/backup/counting-bucket.ts';
@@ -25,6 +26,7 @@ import { runCommand } from './run-command.ts';
 import { withOneSync } from './written-archive.ts';
 
 const DAY_SECONDS = 86_400;
+const UPLOADS_AT_ONCE = 8;
 
 /** The aims are seconds, for an archive of 30 days. */
 const COMMANDS = [
@@ -71,9 +73,9 @@ async function archiveHours(store: ArchiveStore, hours: number): Promise<Archive
   let atMs = clock.wallMs() - 1000 * seconds;
   const then = { ...clock, wallMs: () => atMs, monotonicMs: () => atMs };
 
-  const loose = new CountingBucket().store;
-  const quick =
-    store.growing === null ? withLooseIn(loose, store) : { ...store, growing: withOneSync(store) };
+  // A bucket is filled in memory and then copied, because several requests for each second would take too long.
+  const draft = new CountingBucket().store;
+  const quick = store.growing === null ? draft : { ...store, growing: withOneSync(store) };
   const archive = await createArchive(quick, { archiveId: 'a1', owner: 'etcd', atMs: 1 }, never);
   const epoch = await beginEpoch(archive, { epoch: 1, clusterId: 'abc', parent: null, atMs: 2 }, never);
   const author = { archive, epoch, generation: 1, writer: 'bench', clock: then };
@@ -103,25 +105,12 @@ async function archiveHours(store: ArchiveStore, hours: number): Promise<Archive
   }
   await writer.close();
 
-  for await (const { key } of loose.list(logPrefix(1), { signal: never })) {
-    const bytes = await readWhole(loose, key, { bytesMax: ARCHIVER_LIMITS.segmentBytesMax, signal: never });
-    await store.put(key, bytes, { ifAbsent: true, signal: never });
-  }
-  return { ...archive, store };
-}
+  const upload = ({ key }: ListedObject): Promise<unknown> =>
+    store.put(key, draft.read(key, { signal: never }), { ifAbsent: true, signal: never });
+  const objects = await Array.fromAsync(draft.list('', { signal: never }));
+  await Array.fromAsync(mapAhead(objects, UPLOADS_AT_ONCE, upload));
 
-/** Keeps the loose segments in another store, because three requests for each second of a month would take too long. */
-function withLooseIn(loose: ArchiveStore, store: ArchiveStore): ArchiveStore {
-  const storeOf = (key: string): ArchiveStore => (key.startsWith(logPrefix(1)) ? loose : store);
-  return {
-    ...store,
-    put: (key, content, options) => storeOf(key).put(key, content, options),
-    read: (key, options) => storeOf(key).read(key, options),
-    head: (key, signal) => storeOf(key).head(key, signal),
-    list: (prefix, options) => storeOf(prefix).list(prefix, options),
-    remove: (key, signal) => storeOf(key).remove(key, signal),
-    removeAll: undefined,
-  };
+  return await openArchive(store, { archiveId: null, owner: null }, never);
 }
 
 async function measureIndexer(
