@@ -36,7 +36,7 @@ test('a cluster loses no write from its install by the last release to its unins
   await site.init('etcd', '--principal etcd --secret-file secret --archive-copy /mnt/far-away');
   edit({ artifact: undefined, 'archive-keep-fulls': 18 });
   await run(`echo ${BOB} >bob.token; echo ${BOB} bob destroy >>etcd/roles`);
-  succeeded(await start());
+  await run(`etcd-mesos start --config etcd ${platform.startFlags}`);
   const writer = startWriter(context, site, () => ETCDCTL);
   await writer.expectProgress();
 
