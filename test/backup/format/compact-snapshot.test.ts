@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { constants, zstdCompressSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import {
   compressPiece,
@@ -25,6 +26,16 @@ async function read(frames: AsyncIterable<Uint8Array>): Promise<Buffer> {
 test('a snapshot of several pieces is read whole', async () => {
   expect((await read(ReadableStream.from([FIRST, SECOND, LAST]))).equals(CONTENT)).toBe(true);
 });
+
+test.for([0, 1])(
+  'a piece that an empty frame follows is read whole, with %i checksums',
+  async (checksums) => {
+    const params = { [constants.ZSTD_c_checksumFlag]: checksums };
+    const padded = Buffer.concat([FIRST, zstdCompressSync(Buffer.alloc(0), { params })]);
+
+    expect((await read(ReadableStream.from([padded, SECOND, LAST]))).equals(CONTENT)).toBe(true);
+  },
+);
 
 test.for([
   ['altered', [FIRST, Buffer.from(SECOND).fill(0, 1000, 1016), LAST]],
