@@ -1,8 +1,8 @@
-import { promisify } from 'node:util';
-import { constants, zstdCompress } from 'node:zlib';
+import { constants, createZstdCompress, type ZstdCompress } from 'node:zlib';
 import { decompressFrames } from '../../backup/format/zstd-frames.ts';
 import { ContentReader } from '../../backup/store/content-reader.ts';
 import { MembersError } from '../../protocol/members-port.ts';
+import { RecentPieces } from './recent-pieces.ts';
 
 /*
  * A data file travels as pieces: a length (u32, little-endian), and a zstd frame of that length. Unlike one stream, a
@@ -16,14 +16,22 @@ const LENGTH_BYTES = 4;
 /** A piece holds one chunk of the file, which has at most half of this. */
 export const FRAME_BYTES_MAX = 2 * 1024 * 1024;
 /** A higher level takes longer than the bytes that it saves need at 1 Gbit/s. */
-const COMPRESSION = { params: { [constants.ZSTD_c_compressionLevel]: 1 }, chunkSize: 128 * 1024 };
-/** A reader that is further behind another one has its pieces compressed again. The volume has no room for them. */
-const SHARED_BYTES_MAX = 48 * 1024 * 1024;
+const LEVEL = { [constants.ZSTD_c_compressionLevel]: 1 };
+/** Each write makes one frame, which waits whole in the stream. */
+const COMPRESSION = {
+  params: LEVEL,
+  flush: constants.ZSTD_e_end,
+  chunkSize: 128 * 1024,
+  readableHighWaterMark: FRAME_BYTES_MAX,
+};
 
 /** Compresses the pieces of a data file, and keeps the latest ones while anyone is reading. */
 export class PieceCompressor {
-  /** By file and offset, oldest first. */
-  readonly #shared = new Map<string, { readonly piece: Promise<Buffer>; sizeBytes: number }>();
+  /** Both know a piece by its file and offset. */
+  readonly #underWay = new Map<string, Promise<Buffer>>();
+  readonly #recent = new RecentPieces();
+  /** One stream serves all pieces, because the memory of a closed one is not returned to the system. */
+  #zstd: ZstdCompress | null = null;
   #readers = 0;
 
   /** @param chunks the same ones for all readers of a file */
@@ -38,40 +46,46 @@ export class PieceCompressor {
       for await (const chunk of chunks) {
         const name = `${sha256} ${offset}`;
         offset += chunk.length;
-        yield await (this.#shared.get(name)?.piece ?? this.#share(name, chunk));
+        yield await (this.#recent.get(name) ?? this.#underWay.get(name) ?? this.#share(name, chunk));
       }
     } finally {
       this.#readers -= 1;
-      if (this.#readers === 0) this.#shared.clear();
+      if (this.#readers === 0) this.#release();
     }
   }
 
   async #share(name: string, chunk: Uint8Array): Promise<Buffer> {
-    const entry = { piece: compress(chunk), sizeBytes: 0 };
-    this.#shared.set(name, entry);
+    this.#zstd ??= createZstdCompress(COMPRESSION);
+    const compressing = compress(this.#zstd, chunk);
+    this.#underWay.set(name, compressing);
 
-    const piece = await entry.piece;
-    entry.sizeBytes = piece.length;
-    this.#forgetOldest();
-    return piece;
+    try {
+      const piece = await compressing;
+      this.#recent.add(name, piece);
+      return piece;
+    } finally {
+      this.#underWay.delete(name);
+    }
   }
 
-  #forgetOldest(): void {
-    let sharedBytes = [...this.#shared.values()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-
-    for (const [name, { sizeBytes }] of this.#shared) {
-      if (sharedBytes <= SHARED_BYTES_MAX) return;
-      this.#shared.delete(name);
-      sharedBytes -= sizeBytes;
-    }
+  #release(): void {
+    this.#recent.clear();
+    this.#zstd?.close();
+    this.#zstd = null;
   }
 }
 
-async function compress(chunk: Uint8Array): Promise<Buffer> {
-  const frame = await promisify(zstdCompress)(chunk, { ...COMPRESSION, pledgedSrcSize: chunk.length });
+async function compress(zstd: ZstdCompress, chunk: Uint8Array): Promise<Buffer> {
+  const { promise, resolve, reject } = Promise.withResolvers<Buffer>();
+  zstd.once('error', reject);
+  // The frame is taken in the callback, before that of another reader's chunk can follow it.
+  zstd.write(chunk, (error) => (error ? reject(error) : resolve(zstd.read())));
+
+  const frame = await promise;
+  zstd.off('error', reject);
+
   const length = Buffer.alloc(LENGTH_BYTES);
   length.writeUInt32LE(frame.length);
-
   return Buffer.concat([length, frame]);
 }
 

@@ -71,28 +71,41 @@ test('a transfer that expands beyond its size is refused, and is read no further
   await expect(download(endless())).rejects.toThrow(`instead of ${CONTENT.length}`);
 });
 
+test('a file arrives whole if a piece exactly fills the compressor’s buffer', async () => {
+  // Random bytes are stored as they are, behind two headers. So one of these sizes gives a frame of 128 KiB.
+  for (let spare = 9; spare < 14; spare += 1) {
+    const chunks = [randomBytes(128 * 1024 - spare), randomBytes(32)];
+    const file = await Array.fromAsync(decompressPieces('', read(new PieceCompressor(), chunks)));
+
+    expect(Buffer.concat(file).equals(Buffer.concat(chunks))).toBe(true);
+  }
+});
+
+/** Another content under the same name shows whether a piece was compressed again. */
+const OTHER = [Buffer.alloc(MIB, 'other')];
+
 test('readers share a piece, until the last of them has ended', async () => {
   const compressor = new PieceCompressor();
-  const first = read(compressor);
-  const { value: piece } = await first.next();
+  const [first, second] = [read(compressor), read(compressor, OTHER)];
+  const [{ value: piece }, { value: simultaneous }] = await Promise.all([first.next(), second.next()]);
 
-  const [shared] = await Array.fromAsync(read(compressor));
+  const [shared] = await Array.fromAsync(read(compressor, OTHER));
   await first.return();
-  const [later] = await Array.fromAsync(read(compressor));
+  await second.return();
+  const [later] = await Array.fromAsync(read(compressor, OTHER));
 
-  expect(shared).toBe(piece);
-  expect(later).not.toBe(piece);
-  expect(later).toEqual(piece);
+  expect(simultaneous).toEqual(piece);
+  expect(shared).toEqual(piece);
+  expect(later).not.toEqual(piece);
 });
 
 test('a reader that stalls keeps only the latest pieces in memory', async () => {
   const compressor = new PieceCompressor();
   const chunks = Array.from<Buffer>({ length: 50 }).fill(randomBytes(MIB));
-  const stalled = read(compressor, chunks);
-  const { value: piece } = await stalled.next();
+  await read(compressor, chunks).next();
 
   await Array.fromAsync(read(compressor, chunks));
-  const { value: again } = await read(compressor, chunks).next();
+  const { value: again } = await read(compressor, OTHER).next();
 
-  expect(Object.is(again, piece)).toBe(false);
+  expect(again?.length).toBeLessThan(MIB / 2);
 });
