@@ -15,6 +15,17 @@ test('only members with the same data form a cluster, and an undo then names the
   const later = await trial.writeAndArchive(follower);
   await Promise.all(members.map((member) => member.stop()));
 
+  const [first] = members;
+  const alone = { archive: trial.archive, ...first?.identity, 'data-dir': trial.path('alone') };
+  const refusal = await runCli(['restore', ...toArguments(alone)]);
+  expect(refusal.code).toBe(2);
+  expect(refusal.stderr).toContain(`--initial-cluster ${initialCluster(members)['initial-cluster']}`);
+  await trial.run('restore', {
+    archive: trial.archive,
+    'data-dir': trial.path('alone'),
+    'initial-advertise-peer-urls': first?.peerUrl ?? '',
+  });
+
   // The last host resolves its target to another revision.
   const moments = [earlier, earlier, later];
   for (const [index, member] of members.entries()) {

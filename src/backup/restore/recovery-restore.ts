@@ -52,6 +52,8 @@ async function writeAsRecovery(
     const why = `full backup ${full.name} and the log lead to revision ${revision} instead of ${plan.revision}`;
     throw history.damage ?? new RestoreError('unreachable', why);
   }
+  options.checkMembers?.(await copy.backend.members());
+
   const raiseTo = raiseBy === undefined ? null : revision + raiseBy;
   await copy.detach(raiseTo);
   const { sizeBytes } = file;

@@ -1,3 +1,4 @@
+import type { StoredMember } from '../backend/backend.ts';
 import type { Archive } from '../log/archive.ts';
 import type { RestorePlan } from './restore-plan.ts';
 import type { RestoreReport } from './restore-report.ts';
@@ -13,6 +14,8 @@ export interface RestoreOptions {
   readonly acceptsMismatch?: boolean | undefined;
   /** The maximum number of archived hashes to compare with the restored data. By default, there is no limit. */
   readonly proofsMax?: number | undefined;
+  /** Gets the members that the full backup names, if the restore runs as a recovery. It may throw to refuse them. */
+  readonly checkMembers?: ((members: readonly StoredMember[]) => void) | undefined;
   readonly onProgress?: ((progress: RestoreProgress) => void) | undefined;
   readonly signal: AbortSignal;
 }
