@@ -20,10 +20,8 @@ export class Copier {
   readonly #reports = new Set<string>();
   /** The pins whose backups have been looked for in the copy. */
   readonly #pins = new Set<string>();
-  /** Of the epochs that have ended, as this copier has first found them. */
-  readonly #relations = new Map<number, Relation>();
-  /** Of each pin's epoch when the pin was first seen. By then, an older disk may have taken the original's place. */
-  readonly #relationsAtPins = new Map<string, Relation>();
+  /** Of each ended epoch, and anew for each pin, by when an older disk may have taken the original's place. */
+  readonly #relations = new Map<string, Relation>();
   /** The newest epoch, or `null` until the first call has reached one. */
   current: EpochCopier | null = null;
 
@@ -75,20 +73,18 @@ export class Copier {
     await this.current?.close();
   }
 
-  async #compare(epoch: number): Promise<Relation> {
-    const relation = this.#relations.get(epoch) ?? (await compareEpoch(this.#options, epoch, this.#signal));
-    this.#relations.set(epoch, relation);
+  async #compare(epoch: number, pin?: Pin): Promise<Relation> {
+    const occasion = JSON.stringify(pin ?? epoch);
+    const relation =
+      this.#relations.get(occasion) ?? (await compareEpoch(this.#options, epoch, this.#signal));
+    this.#relations.set(occasion, relation);
     return relation;
   }
 
   /** The backup of another history must not join the copy's log, and a copy that goes further has another end to pin. */
   async #takesPin(pin: Pin): Promise<boolean> {
     const { name, epoch } = pin;
-    const id = JSON.stringify(pin);
-    const relation =
-      this.#relationsAtPins.get(id) ?? (await compareEpoch(this.#options, epoch, this.#signal));
-    this.#relationsAtPins.set(id, relation);
-
+    const relation = await this.#compare(epoch, pin);
     const isEndPin = isFollowed(this.#options.from) && name === endPinName(epoch);
 
     return relation !== 'other' && !(relation === 'ahead' && isEndPin);

@@ -195,23 +195,26 @@ async function restore(
   output: RestoreRequest['output'],
   onNote: (note: string) => void,
 ): Promise<BackupsOutcome> {
-  const [{ findSources }, { membersIn }, { restoreBackups }, { interruptible }, { assertWasAlone }] = await Promise.all([
-    import('./read-backups.ts'),
-    import('../../backup/recovery/data-directory.ts'),
-    import('../../runtime/restore/restore-backups.ts'),
-    import('../../runtime/restore/interruptible.ts'),
-    import('../../runtime/restore/lone-member.ts'),
-  ]);
+  const [{ findSources }, { membersIn }, { restoreBackups }, { interruptible }, { assertWasAlone }] =
+    await Promise.all([
+      import('./read-backups.ts'),
+      import('../../backup/recovery/data-directory.ts'),
+      import('../../runtime/restore/restore-backups.ts'),
+      import('../../runtime/restore/interruptible.ts'),
+      import('../../runtime/restore/lone-member.ts'),
+    ]);
 
   const { epoch, raiseBy, method, etcd, etcdutl, owner } = flags;
   const target = parseTarget(flags.to);
   const sources = await findSources(flags);
-  const listed = flags.initialCluster === undefined || flags.dataDir === undefined ? [] : membersIn(flags.initialCluster);
+  const listed =
+    flags.initialCluster === undefined || flags.dataDir === undefined ? [] : membersIn(flags.initialCluster);
   const request: BackupsRequest = {
     ...{ target, sources, epoch, output, raiseBy, method, owner },
     isDefaultTarget: command.getOptionValueSource('to') === 'default',
     hasOtherMembers: listed.length > 1,
-    checkMembers: listed.length === 1 ? (stored) => assertWasAlone(flags.initialAdvertisePeerUrls, stored) : undefined,
+    checkMembers:
+      listed.length === 1 ? (stored) => assertWasAlone(flags.initialAdvertisePeerUrls, stored) : undefined,
     commandFor: (position, amount) => commandWithRaise(command, target, position, amount),
     commandForRevision: (position, amount) => commandWithRaise(command, { kind: 'head' }, position, amount),
     commandForFile: (position) => commandForFile(command, target, position),

@@ -31,7 +31,10 @@ import {
 import { assertFreeSpace } from './restore-room.ts';
 
 export interface RestoreRequest
-  extends Pick<SnapshotOptions, 'archive' | 'plan' | 'method' | 'raiseBy' | 'acceptsMismatch' | 'proofsMax' | 'checkMembers'> {
+  extends Pick<
+    SnapshotOptions,
+    'archive' | 'plan' | 'method' | 'raiseBy' | 'acceptsMismatch' | 'proofsMax' | 'checkMembers'
+  > {
   readonly programs: NamedPrograms;
   readonly output: SnapshotOutput | DataDirectoryOutput;
   /** The owner of the restored files, as `USER` or `USER:GROUP`. Defaults to the destination directory's owner. */
