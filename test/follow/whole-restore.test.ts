@@ -19,7 +19,8 @@ test('only members with the same data form a cluster, and an undo then names the
   const alone = { archive: trial.archive, ...first?.identity, 'data-dir': trial.path('alone') };
   const refusal = await runCli(['restore', ...toArguments(alone)]);
   expect(refusal.code).toBe(2);
-  expect(refusal.stderr).toContain(`--initial-cluster ${initialCluster(members)['initial-cluster']}`);
+  const advised = /--initial-cluster (\S+)\n$/.exec(refusal.stderr)?.[1]?.split(',');
+  expect(new Set(advised)).toEqual(new Set(members.map(({ name, peerUrl }) => `${name}=${peerUrl}`)));
   await trial.run('restore', {
     archive: trial.archive,
     'data-dir': trial.path('alone'),
