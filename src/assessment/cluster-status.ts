@@ -1,4 +1,4 @@
-import { formatDuration } from '../base/duration.ts';
+import { formatPeriod } from '../base/duration.ts';
 import { command, type Message, sentences } from '../base/message.ts';
 import { countOf, formatBytes } from '../base/quantities.ts';
 import type { PublishedMember, PublishedView } from '../protocol/api/view.ts';
@@ -82,7 +82,7 @@ export function summaryLines(view: PublishedView): readonly StatusLine[] {
       ? 'not created yet'
       : `${epoch.clusterId ?? 'no ID yet'}, epoch ${epoch.number}, attempt ${epoch.attempt}, ${PHASES[epoch.phase]}`;
   const clusterLine = statusLine('cluster', cluster);
-  const failover = `Mesos kills the members if no scheduler is connected for ${formatDuration(mesos.failoverTimeoutMs)}`;
+  const failover = `Mesos kills the members if no scheduler is connected for ${formatPeriod(mesos.failoverTimeoutMs)}`;
   return [
     epoch?.phase === 'formed' ? asDetail(clusterLine) : clusterLine,
     asDetail(statusLine('framework', `${framework.id ?? 'no ID yet'}, generation ${framework.generation}`)),

@@ -1,4 +1,4 @@
-import { formatDuration } from '../base/duration.ts';
+import { formatPeriod } from '../base/duration.ts';
 import { option, sentences } from '../base/message.ts';
 import { countOf } from '../base/quantities.ts';
 import type { PublishedRetention } from '../protocol/api/archive-view.ts';
@@ -9,7 +9,7 @@ export function describePeriod({
   keepMs,
   keepFulls,
 }: Pick<PublishedRetention, 'keepMs' | 'keepFulls'>): string {
-  return `${formatDuration(keepMs)} and ${countOf(keepFulls, 'full backup')}`;
+  return `${formatPeriod(keepMs)} and ${countOf(keepFulls, 'full backup')}`;
 }
 
 /** @param flag the option that sets this place's period */

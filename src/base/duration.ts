@@ -33,14 +33,21 @@ export function parseDurationMs(text: string): number | null {
   );
 }
 
-const ROUND_MS = [WEEK_MS, DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS] as const;
+const ROUND_MS = [DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS] as const;
 
-/** Formats a duration using its two largest units, rounded down (`3d4h`). Uses milliseconds below one second. */
+/** Formats a duration using its two largest units, rounded down (`3d4h`). From a week on, it has only the days. */
 export function formatAge(durationMs: number): string {
+  if (durationMs >= WEEK_MS) return formatPeriod(durationMs - (durationMs % DAY_MS));
   if (durationMs < 1000) return formatDuration(Math.max(0, Math.round(durationMs)));
   const largest = ROUND_MS.findIndex((unitMs) => durationMs >= unitMs);
   const leastMs = ROUND_MS[largest + 1] ?? 1000;
   return formatDuration(Math.floor(durationMs / leastMs) * leastMs);
+}
+
+/** Formats a duration exactly, for a sentence. Nobody recognizes their 30 days in `4w2d`. */
+export function formatPeriod(durationMs: number): string {
+  const days = durationMs / DAY_MS;
+  return Number.isInteger(days) && days > 1 ? `${days} days` : formatDuration(durationMs);
 }
 
 /** Formats a duration exactly, in a form that {@link parseDurationMs} accepts, such as `1h30m` or `1500ms`. */

@@ -10,7 +10,7 @@ test.for([
   [3_600_000, '1h'],
   [3_659_000, '1h'],
   [100 * 3_600_000 + 59_000, '4d4h'],
-  [8 * 86_400_000 + 3_600_000, '1w1d'],
+  [8 * 86_400_000 + 3_600_000, '8 days'],
 ] as const)('an age of %d ms is formatted as %s', ([durationMs, text]) => {
   expect(formatAge(durationMs)).toBe(text);
 });

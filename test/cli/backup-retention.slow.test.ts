@@ -57,6 +57,6 @@ test('a year is thinned and pinned by commands, and no pruning without a confirm
 
   expect(await command('backup prune --keep-thinned none')).not.toContain('the stored period');
   expect(await command('backup prune --keep 2d --keep-thinned none')).toContain(
-    'the stored period would change, with --yes, from 8w4d and 7 full backups to 2d and 7 full backups',
+    'the stored period would change, with --yes, from 60 days and 7 full backups to 2 days and 7 full backups',
   );
 });

@@ -29,7 +29,9 @@ test('each location keeps its retention at a start without the options, and take
     [364, 9],
   ]);
   const status = await trial.run('backup status', { scheduler: forgetful.url });
-  expect(status).toMatch(/retention:? +10w and 9 full backups\n.*its retention:? +52w and 9 full backups\n/s);
+  expect(status).toMatch(
+    /retention:? +70 days and 9 full backups\n.*its retention:? +364 days and 9 full backups\n/s,
+  );
   await forgetful.stop();
 
   expect(await keptBy(await trial.follow({ ...places, 'archive-keep': '1w' }))).toEqual([

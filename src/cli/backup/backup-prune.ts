@@ -7,7 +7,7 @@ import { timeText } from '../../backup/restore/restore-target.ts';
 import { planRemovals, type RemovalPlan, removePlanned } from '../../backup/upkeep/retention.ts';
 import { longestOf, type RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
 import { type RetentionInForce, retentionInForce } from '../../backup/upkeep/stored-rule.ts';
-import { formatDuration, HOUR_MS, parseDurationMs } from '../../base/duration.ts';
+import { formatPeriod, HOUR_MS, parseDurationMs } from '../../base/duration.ts';
 import { describeError, hasCode } from '../../base/errors.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { ConfiguredRetention } from '../../install/setup/command-defaults.ts';
@@ -194,7 +194,7 @@ function renderPeriodChange(stored: RetentionPolicy, next: RetentionPolicy, isCo
 /** An earlier pruning may have kept less than this one would. */
 function periodOf({ logSinceMs }: RemovalPlan, keepMs: number, nowMs: number): string {
   const isShorter = logSinceMs !== undefined && logSinceMs > nowMs - keepMs;
-  return isShorter ? `since ${timeText(logSinceMs)}` : `from the last ${formatDuration(keepMs)}`;
+  return isShorter ? `since ${timeText(logSinceMs)}` : `from the last ${formatPeriod(keepMs)}`;
 }
 
 function renderPlan(

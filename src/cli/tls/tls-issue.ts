@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { DURATION_MS_MAX, formatDuration } from '../../base/duration.ts';
+import { DAY_MS, DURATION_MS_MAX } from '../../base/duration.ts';
 import { withTls } from '../../base/http-address.ts';
 import { quote } from '../../base/shell-quote.ts';
 import { caAnswerSchema, certificateAnswerSchema, createKeyPair, TLS_PATHS } from '../../protocol/api/tls.ts';
@@ -31,7 +31,7 @@ export function registerIssue(command: Command): void {
     .option('--out <directory>', 'Where to write NAME.crt, NAME.key and ca.pem', parsePath, '.')
     .option(
       '--lifetime <duration>',
-      `How long the certificate is valid (default: ${formatDuration(CLIENT_LIFETIME_MS)})`,
+      `How long the certificate is valid (default: ${CLIENT_LIFETIME_MS / DAY_MS}d)`,
       parserOf(durationKind(1000, DURATION_MS_MAX)),
     )
     .option('--allow-root', 'Allow the name root, which has every right in etcd')
