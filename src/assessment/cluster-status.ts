@@ -216,8 +216,9 @@ export function progressLines(view: PublishedView): readonly StatusLine[] {
   if (defragment !== null) {
     const { slots, reason, by } = defragment;
     lines.push(statusLine(null, `defragment ${slots.join(', ')} (${reason}, by ${by})`));
+  } else if (relief !== null && relief.stage !== 'fruitless') {
+    lines.push(statusLine(null, 'resolve the NOSPACE alarm'));
   }
-  if (relief !== null) lines.push(statusLine(null, `resolve the NOSPACE alarm: ${relief.stage}`));
   if (intent !== null) lines.push(statusLine(intent.slot, `${intent.step} (${intent.reason})`));
   if (disruption !== null) {
     const { slot, kind, step, reason, by } = disruption;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { command, messageFields, sentences } from '../../src/base/message.ts';
+import { command, messageFields, option, sentences } from '../../src/base/message.ts';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
 import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
 import type { RecoveryOutlook } from '../../src/protocol/recovery/outlook.ts';
@@ -36,6 +36,15 @@ const DEAD_HOST: PublishedView = {
     sampleMember(2),
   ],
   blocked: [{ code: 'member-away', slot: 'etcd-0', ...messageFields(AWAY) }],
+};
+
+const NO_SPACE = sentences`etcd refuses writes: 89 % of the quota is in use, and no more space can be freed automatically. Delete keys (kubectl cannot delete a namespace now), then run \`${command('defragment')}\`. Or set ${option('--quota-backend-bytes', '3221225472')} and ${option('--disk', '9728')}`;
+const FULL: PublishedView = {
+  ...HEALTHY,
+  members: [0, 1, 2].map((index) => sampleMember(index, { alarms: [{ memberId: 'a', alarm: 'NOSPACE' }] })),
+  blocked: [{ code: 'no-space', slot: 'etcd-0', ...messageFields(NO_SPACE) }],
+  space: { defragment: null, relief: { sinceMs: 0, stage: 'fruitless', compactTo: null }, disarm: null },
+  recovery: viewWith({ whyNeverAutomatic: 'there is no --power-check-command' }).recovery,
 };
 
 const DISK = 'the disk of etcd-0 on node-0.example';
@@ -102,13 +111,23 @@ async function outputOf(words: string, view: PublishedView): Promise<string> {
   }
 }
 
-const VIEWS = { 'a healthy cluster': HEALTHY, 'a dead host': DEAD_HOST, 'a lost quorum': LOST_QUORUM };
+const VIEWS = {
+  'a healthy cluster': HEALTHY,
+  'a dead host': DEAD_HOST,
+  'a lost quorum': LOST_QUORUM,
+  'a full database': FULL,
+};
 const RECOVER = 'recover --host-off node-1.example --host-off node-2.example';
 
 test.for<[string, keyof typeof VIEWS, RegExp]>([
   ['status', 'a healthy cluster', /^etcd is healthy.* status --warnings [^\n]*\n$/s],
   ['status', 'a dead host', /^etcd is degraded.* member replace etcd-0 .* plan show recovery [^\n]*\n$/s],
   ['status', 'a lost quorum', /^etcd: this scheduler sees no quorum.* recover --host-off node-1/s],
+  [
+    'status',
+    'a full database',
+    /^etcd is degraded: it refuses writes(?!.*in progress).*--disk 9728.* space /s,
+  ],
   ['backup status', 'a healthy cluster', /^archive .*last test restore[^\n]*\n$/s],
   ['backup status', 'a lost quorum', /^archive /],
   [RECOVER, 'a lost quorum', /"all" keeps .* may\s+be\s+lost.*You confirm .*Recover now\?/s],

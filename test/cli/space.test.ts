@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { renderSpace } from '../../src/cli/status/space.ts';
 import type { SpaceAnswer } from '../../src/protocol/api/answers.ts';
+import { expectOneScreen } from './one-screen.ts';
 
 const member = (slot: string, changes: Partial<SpaceAnswer['members'][number]> = {}) => ({
   slot,
@@ -47,4 +48,22 @@ test('prints the reason if there are no prefixes', () => {
     prefixes: { slot: null, problem: 'nobody serves' },
   });
   expect(text).toContain('cannot list the largest key prefixes: nobody serves\n');
+});
+
+test('the members and the largest prefixes fit one screen', () => {
+  const prefixes = Array.from({ length: 30 }, (_, at) => ({ prefix: `/${at}/`, keys: 1, bytes: 30 - at }));
+  const report = {
+    kind: 'measure-space',
+    keys: 30,
+    bytes: 465,
+    complete: true,
+    lastKey: null,
+    prefixes,
+  } as const;
+  const members = Array.from({ length: 7 }, (_, at) => member(`etcd-${at}`));
+
+  const text = renderSpace({ members, prefixes: { slot: 'etcd-1', report } });
+
+  expect(text).toContain(' /0/\n');
+  expectOneScreen(text);
 });

@@ -117,7 +117,9 @@ test('a quota filled with live data is reported, and writes are rejected until a
   const blocked = view?.blocked.find(({ code }) => code === 'no-space')?.message;
   expect(blocked).toMatch(/etcd refuses writes: \d+ % of the quota is in use/);
   expect(await alarms()).toContain('NOSPACE');
-  expect(blocked).toContain('Delete keys or raise --quota-backend-bytes, then run `etcd-mesos defragment`');
+  expect(blocked).toMatch(
+    /Delete keys .* then run `etcd-mesos defragment`\. Or set --quota-backend-bytes \d/,
+  );
   const { code, stdout } = await trial.cli('status');
   expect([code, stdout.split('\n')[0]]).toEqual([1, 'etcd is degraded: it refuses writes (alarm NOSPACE)']);
   expect(stdout).toContain('nearly-full');

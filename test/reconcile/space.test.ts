@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { resolveOptions } from '../../src/protocol/options/option-sources.ts';
 import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
 import type { OperatorCommand } from '../../src/reconcile/commands.ts';
 import { NO_SPACE_WORK } from '../../src/reconcile/space/space.ts';
@@ -331,7 +332,8 @@ describe('a NOSPACE alarm', () => {
   it.for([1, 3])('the advice to raise the quota works as printed, with %i members', (size) => {
     const world = wholeWorld(size);
     const advice = fillUntilAdvised(world);
-    world.spec = { ...world.spec, etcd: { ...world.spec.etcd, quotaBytes: 2 * QUOTA_BYTES } };
+    const quotaBytes = Number(/--quota-backend-bytes (\d+)/.exec(advice)?.[1]);
+    world.spec = { ...world.spec, etcd: { ...world.spec.etcd, quotaBytes } };
     const update = {
       kind: 'plan',
       plan: 'update',
@@ -342,6 +344,19 @@ describe('a NOSPACE alarm', () => {
     } as const;
     expect(tell(world, advice.includes('update start --force') ? update : defragment()).outcome).toBe('done');
     world.until(() => world.alarms.length === 0, 60, 1_000);
+  });
+
+  it('the options accept the advised quota, because the advice names the disk for it', () => {
+    const world = wholeWorld();
+    const diskMb = (3 * QUOTA_BYTES) / 2 ** 20 + 512;
+    world.spec = { ...world.spec, resources: { ...world.spec.resources, diskMb } };
+    const advised = fillUntilAdvised(world).match(/--(quota-backend-bytes|disk) \d+/g) ?? [];
+
+    const argv = ['--master=http://master:5050', ...advised.map((flag) => flag.replace(' ', '='))];
+    const { options } = resolveOptions({ argv, environment: {}, file: null });
+
+    expect(options.quotaBytes).toBe(1.5 * QUOTA_BYTES);
+    expect(options.diskMb).toBe(diskMb + (1.5 * QUOTA_BYTES) / 2 ** 20);
   });
 
   it('deleted keys are noticed without a command, but endless deletions cause no endless defragmentation', () => {
@@ -378,7 +393,6 @@ describe('a NOSPACE alarm', () => {
     expect(world.story.length).toBe(after);
     expect(world.alarms).toHaveLength(1);
     expect(blocked(world).join()).toMatch(/no-space: etcd refuses writes: 95 % of the quota is in use/);
-    expect(blocked(world).join()).toContain('etcd-mesos space');
     for (const member of world.members.values()) member.inUseBytes = 0.5 * QUOTA_BYTES;
     world.until(() => world.alarms.length === 0);
   });

@@ -52,7 +52,7 @@ export const OPERATION_PROBLEMS = {
   'etcd-alarm': row('grave', 'data', 'EtcdAlarm', {
     meaning: 'etcd has [an alarm](space.md), and the scheduler is dealing with it.',
     guidance: 'If it lasts, follow the steps for [NOSPACE](space.md#nospace) or [CORRUPT](space.md#corrupt).',
-    next: ALARMS,
+    next: { ...ALARMS, advice: `Wait: the scheduler is dealing with it. ${ALARMS.advice}` },
   }),
   'etcd-defect': row('warning', 'data', 'Warning', {
     meaning: 'A member’s etcd has a serious defect.',
@@ -93,7 +93,7 @@ export const OPERATION_PROBLEMS = {
   }),
   'no-space': row('grave', 'data', 'EtcdAlarm', {
     meaning: 'etcd rejects writes: [NOSPACE](space.md#nospace).',
-    remedy: 'Delete keys or raise the quota, then run the command in the message.',
+    guidance: 'Delete keys or raise the quota, as the message says.',
     next: SPACE,
   }),
   'older-supervisor': row('warning', 'service', 'Blocked', {

@@ -5,6 +5,9 @@ import { type SpaceAnswer, spaceAnswerSchema } from '../../protocol/api/answers.
 import { alignColumns } from '../common/output.ts';
 import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 
+/** So many fit on one screen below seven members. The JSON has more. */
+const PREFIXES_MAX = 12;
+
 export function register(command: Command): void {
   addQueryOptions(command)
     .addHelpText(
@@ -44,12 +47,14 @@ function prefixLines(prefixes: SpaceAnswer['prefixes']): readonly string[] {
   const { report, slot } = prefixes;
   const total = `${report.keys} keys totalling ${formatBytes(report.bytes)}, read from ${slot}`;
   const cut = report.complete ? '' : `; the scan timed out at key ${report.lastKey ?? ''}`;
-  const rows = report.prefixes.map(({ prefix, keys, bytes }) => [
-    formatBytes(bytes),
-    percentage(bytes, report.bytes),
-    String(keys),
-    prefix,
-  ]);
+  const rows = report.prefixes
+    .slice(0, PREFIXES_MAX)
+    .map(({ prefix, keys, bytes }) => [
+      formatBytes(bytes),
+      percentage(bytes, report.bytes),
+      String(keys),
+      prefix,
+    ]);
   const head = ['SIZE', 'SHARE', 'KEYS', 'PREFIX'];
   return [total + cut, ...(rows.length === 0 ? [] : alignColumns([head, ...rows]))];
 }

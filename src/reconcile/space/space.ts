@@ -1,6 +1,7 @@
-import { command, joinMessages, option, sentences } from '../../base/message.ts';
+import { command, type Message, option, sentences } from '../../base/message.ts';
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import { extraScanMs } from '../../protocol/long-scans.ts';
+import { neededDiskMb } from '../../protocol/options/disk-and-memory.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
 import { riskToQuorum } from '../cluster/disruption.ts';
 import { isInService } from '../in-service.ts';
@@ -270,20 +271,25 @@ function blockNoSpace(pass: Pass, membership: Membership, why: string): void {
   const { witness, inUseBytes, quotaBytes } = worst;
   const share = Math.round((100 * inUseBytes) / quotaBytes);
   const isRisky = usages.some((usage) => riskToQuorum(pass, membership, usage.witness.seat) !== null);
-  const advice = isRisky
-    ? sentences`Delete the keys that you can spare, then run \`${command('defragment --force')}\``
-    : sentences`Delete keys or raise ${option('--quota-backend-bytes')}, then run \`${command('defragment')}\``;
-  const alone =
-    membership.set.voters.size === 1
-      ? sentences`. Or raise ${option('--quota-backend-bytes')}, then run \`${command('update start --force')}\``
-      : '';
-  block(
-    pass,
-    'no-space',
-    witness.seat.slot,
-    joinMessages([
-      `etcd refuses writes: ${share} % of the quota is in use, and ${why}. `,
-      sentences`\`${command('space')}\` shows the largest key prefixes. ${advice}${alone}`,
-    ]),
-  );
+  const defragment = command(isRisky ? 'defragment --force' : 'defragment');
+  const deleting = sentences`Delete keys (kubectl cannot delete a namespace now), then run \`${defragment}\``;
+
+  const isAlone = membership.set.voters.size === 1;
+  const update = isAlone ? sentences`, then run \`${command('update start --force')}\`` : '';
+  const raising = isAlone || !isRisky ? sentences`. Or set ${largerSizes(pass, quotaBytes)}${update}` : '';
+
+  const message = sentences`etcd refuses writes: ${share} % of the quota is in use, and ${why}. ${deleting}${raising}`;
+  block(pass, 'no-space', witness.seat.slot, message);
+}
+
+/** A volume for three copies of the database holds two of this much more, so the members need not move first. */
+const QUOTA_STEP = 1.5;
+
+/** The options refuse a larger quota without the disk for it. The package's keys take no units. */
+function largerSizes({ spec }: Pass, quotaBytes: number): Message {
+  const larger = Math.ceil(QUOTA_STEP * quotaBytes);
+  const diskMb = neededDiskMb(null, larger);
+
+  const quota = option('--quota-backend-bytes', String(larger));
+  return diskMb > spec.resources.diskMb ? sentences`${quota} and ${option('--disk', String(diskMb))}` : quota;
 }
