@@ -47,10 +47,11 @@ export function healthPhrase(view: PublishedView): Phrase {
   const { size } = view;
   const { health, alarms, mayDiffer, isSplit, blindness } = assess(view);
   if (blindness !== null) return ['is in an ', highlight('unknown', 'bad'), ' state: the scheduler is stuck'];
+  const work = alarms.length > 0 || mayDiffer || isSplit ? null : plannedWorkOf(view);
   const state =
     view.uninstall?.confirmed === true
       ? highlight('being uninstalled', 'warning')
-      : highlight(health.state, HEALTH_TONES[health.state]);
+      : highlight(work ?? health.state, HEALTH_TONES[health.state]);
   const voters =
     health.voters === 0
       ? `no voters yet (target size: ${size})`
@@ -67,6 +68,19 @@ export function healthPhrase(view: PublishedView): Phrase {
     highlight('refuses writes', 'bad'),
     ` (alarm ${alarms.join(', ')})${missing}`,
   ];
+}
+
+/** Names the work because of which a cluster that has lost nothing counts as degraded. */
+function plannedWorkOf({ health, scaling, size, disruption, members }: PublishedView): string | null {
+  const { state, voters, healthyVoters } = health;
+  if (state !== 'degraded') return null;
+
+  const isGrowing = scaling !== null && scaling.from <= voters && voters < size;
+  if (isGrowing && healthyVoters === voters) return 'growing';
+
+  // While the leader changes, the members' reads fail.
+  const allRespond = members.every(({ revision, problem }) => revision !== null && problem === null);
+  return disruption?.kind === 'move-leader' && allRespond ? 'changing its leader' : null;
 }
 
 function subscriptionOf({ mesos }: PublishedView): string | Highlight {
@@ -155,6 +169,7 @@ function stateOf(member: PublishedMember): string {
   if (member.wasHealthy !== undefined) return 'unknown';
   if (member.healthy) return 'healthy';
   if (member.hasLostFiles === true) return 'lost files';
+  if (member.memberId === null && member.mesosState === null && member.problem === null) return 'launching';
   // `phase` comes from the supervisor's last report. The task may have been lost since then.
   const isLost = /GONE|UNREACHABLE|LOST|UNKNOWN|DROPPED|FAILED|KILLED|FINISHED/.test(member.mesosState ?? '');
   const isSilent = member.revision === null && (isLost || member.problem !== null);

@@ -269,3 +269,33 @@ describe('the live screen', () => {
     }
   });
 });
+
+describe('the first line of a cluster that counts as degraded', () => {
+  const scaling = { from: 3, by: 'alice', atMs: 0 };
+  const move = { id: 'd', kind: 'move-leader', slot: 'etcd-0', by: 'alice', reason: 'leader move' };
+  const disruption = { ...move, openedAtMs: 0, forced: false, step: 'transferring leadership' };
+  const oneSilent = [
+    sampleMember(0),
+    sampleMember(1),
+    sampleMember(2, { revision: null, problem: 'silent' }),
+  ];
+
+  test.for<[string, Partial<PublishedView>, Partial<PublishedView['health']>]>([
+    ['growing: 3 of 3 voters healthy, 5 configured', { size: 5, scaling }, {}],
+    ['growing: 4 of 4 voters healthy, 5 configured', { size: 5, scaling }, { voters: 4, healthyVoters: 4 }],
+    ['degraded: 3 of 4 voters healthy, 5 configured', { size: 5, scaling }, { voters: 4 }],
+    ['degraded: 2 of 2 voters healthy, 5 configured', { size: 5, scaling }, { voters: 2, healthyVoters: 2 }],
+    ['degraded: 3 of 3 voters healthy, 5 configured', { size: 5 }, {}],
+    ['changing its leader: 1 of 3 voters healthy', { disruption }, { healthyVoters: 1 }],
+    [
+      'degraded: 2 of 3 voters healthy',
+      { disruption, members: oneSilent },
+      { leader: null, healthyVoters: 2 },
+    ],
+  ])('says %s', ([words, changes, ofHealth]) => {
+    const view = sampleView(changes);
+    const health = { ...view.health, ...ofHealth, state: 'degraded' as const };
+
+    expect(renderStatus({ ...view, health }, plain).split('\n')[0]).toBe(`etcd is ${words}`);
+  });
+});
