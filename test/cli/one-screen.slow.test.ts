@@ -141,7 +141,7 @@ test.for<[string, keyof typeof VIEWS, RegExp]>([
 });
 
 test.for<[string, keyof typeof VIEWS, RegExp]>([
-  [`${RECOVER} --yes`, 'a lost quorum', /serving clients again\n\nresult .* operators\.\n$/s],
+  [`${RECOVER} --yes`, 'a lost quorum', /serving clients again\n\nresult (?!.*\nbegan ).* operators\.\n$/s],
   ['restore --into-cluster --to 17 --yes', 'a healthy cluster', /serving clients again\n\nresult /],
   ['scale 3 --wait', 'a dead host', /^the request is accepted\nthe cluster has 3 members\n$/],
 ])('what follows the approval of %s fits one screen for %s', async ([words, scene, expected]) => {

@@ -16,8 +16,9 @@ import { PAST_RESEED_TIMEOUT_MS, type RecoveryTrial, startRecoveryTrial } from '
 async function answerRecover(
   trial: RecoveryTrial,
   answer: string,
+  ...more: readonly string[]
 ): Promise<{ code: number | null; output: string }> {
-  const args = [PROGRAM, 'recover', '--scheduler', trial.apiUrl, '--token-file', trial.tokenFile];
+  const args = [PROGRAM, 'recover', '--scheduler', trial.apiUrl, '--token-file', trial.tokenFile, ...more];
   return await new Promise((resolve) => {
     const child = execFile(process.execPath, args, { timeout: PHASE_MS_MAX }, (_, stdout, stderr) =>
       resolve({ code: child.exitCode, output: stdout + stderr }),
@@ -39,9 +40,9 @@ test('with --auto-reseed=false, declining changes nothing and accepting recovers
   const { choices } = await trial.awaitOutlook('asking');
   expect(choices.map(({ source }) => source).toSorted()).toEqual(['all', 'archive', 'disks']);
 
-  const declined = await answerRecover(trial, 'n');
+  const declined = await answerRecover(trial, 'n', '--verbose');
   expect(declined).toEqual({ code: 1, output: expect.stringContaining('Nothing was changed') });
-  expect(declined.output).toContain(`"${choices[0]?.source}" keeps`);
+  for (const { source } of choices) expect(declined.output).toContain(`"${source}" keeps`);
   await trial.expectNoRecovery();
   expect(hosts.etcdPids(survivor)).toEqual(pids);
 

@@ -115,7 +115,7 @@ export async function approve(
     client.read(`/v1/recoveries/${encodeURIComponent(id)}`, reportSchema),
   );
   if (!isQuiet) printLine('');
-  printResult(flags, report, (paint) => renderReport(report, paint));
+  printResult(flags, report, (paint) => renderReport(report, paint, { followsPreview: true }));
 }
 
 function resultOfRecovery(id: string, view: PublishedView): Result {

@@ -57,8 +57,7 @@ nothing to recover, or if the recovery fails.`;
 const AUTHENTICATION =
   'etcd authentication was enabled, but the archive may be older than that. In that case, the recovery needs ' +
   '--allow-no-authentication, which opens the cluster to everyone.';
-const GROWING =
-  'The unreachable members may have been serving clients all this time, so the bound may grow until you confirm.';
+const GROWING = 'That bound may grow until you confirm.';
 const NO_WITNESS =
   '--host-off does not count while no member is within reach, because the scheduler itself may be cut off';
 
@@ -109,12 +108,12 @@ async function recover(flags: Flags): Promise<void> {
   await client.assertAllowed(RECOVER_PATH);
   assertHostsOff(view, flags);
   const hasBound = loss.kind === 'possible' && loss.boundMs !== null;
+  const growing = hasBound && unreachableHostsOf(outlook).length > 0 ? ` ${GROWING}` : '';
   const standIn = source === 'disks' ? null : standInText(view.archive?.copy);
   printConsequences(flags, [
     ...(standIn === null ? [] : [`Note that ${printable(standIn)}`]),
-    `The remaining members will be stopped, and a new cluster will start from the source "${source}": ${describeLoss(choice)}.`,
+    `The remaining members will be stopped, and a new cluster will start from the source "${source}": ${describeLoss(choice)}.${growing}`,
     ...(outlook.notFound === undefined ? [] : [describeNotFound(outlook.notFound)]),
-    ...(hasBound && unreachableHostsOf(outlook).length > 0 ? [GROWING] : []),
     ...(outlook.authentication && source === 'archive' ? [AUTHENTICATION] : []),
   ]);
   if (!(await confirm('Recover now?', flags))) return;

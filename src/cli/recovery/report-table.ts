@@ -91,8 +91,11 @@ function diskLines(disk: OldVolume, state: string): readonly StatusLine[] {
   ];
 }
 
-/** The output of `etcd-mesos recovery show`. */
-export function renderReport(report: RecoveryReport, paint: Paint): string {
+/** Whoever has just approved the recovery knows these. */
+const KNOWN_LABELS: readonly (string | null)[] = ['kind', 'began', 'old cluster'];
+
+/** The output of `etcd-mesos recovery show`, and the end of the commands that approve a recovery. */
+export function renderReport(report: RecoveryReport, paint: Paint, { followsPreview = false } = {}): string {
   const { id, kind, by, state, openedAtMs, members, times, lateDisks } = report;
   const stateLine = statusLine('state', STATES[state]);
   const summary = [
@@ -103,7 +106,7 @@ export function renderReport(report: RecoveryReport, paint: Paint): string {
     statusLine('began', timeOf(openedAtMs)),
     state === 'serving' || state === 'finished' ? asDetail(stateLine) : stateLine,
     ...epochLines(report),
-  ];
+  ].map((line) => (followsPreview && KNOWN_LABELS.includes(line.label) ? asDetail(line) : line));
   const steps = times.map(({ step, tookMs }) => statusLine(durationText(tookMs), describeStep(step)));
   return textOf([
     ...labelledLines(wantedLines(summary), paint),
