@@ -60,6 +60,7 @@ async function main(args: readonly string[]): Promise<void> {
   const typed = words.find(
     (word, at) => !word.startsWith('-') && word !== 'help' && words[at - 1] !== '--name',
   );
+  if (typed === 'undo') program.showHelpAfterError('(Did you mean backup undo?)');
   const isFollower = typed === 'backup' && words[1] === 'follow';
   // Each of two mounts that hang can block three of Node's file threads. This counts only before the first file access.
   if (typed === 'scheduler' || isFollower) process.env['UV_THREADPOOL_SIZE'] ??= '10';

@@ -38,6 +38,15 @@ describe('a command in a message', () => {
     expect(completed(words, more).split(' --token-file ')[1]).toBe(file);
   });
 
+  test('asks a reader without a token for the directory, if the cluster has one', () => {
+    const sample = sampleView();
+    const view = { ...sample, scheduler: { ...sample.scheduler, hasDirectory: true } };
+    const reader = { scheduler: undefined, role: 'none', view };
+
+    expect(completed('recover', reader)).toBe('etcd-mesos recover --config DIRECTORY');
+    expect(completed('status', reader)).toBe('etcd-mesos status');
+  });
+
   test('gets the archive that this command has opened, or else the scheduler’s', () => {
     const location = { archive: 's3://b/p', s3PathStyle: true, keyFile: 'key' } as const;
     expect(completed('backup list', { location })).toBe(

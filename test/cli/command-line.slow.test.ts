@@ -55,6 +55,7 @@ describe('help', () => {
 describe('an invalid command line exits with code 2 and one message', () => {
   test.for([
     [['stauts'], "unknown command 'stauts'"],
+    [['undo'], 'Did you mean backup undo?'],
     [['status', '--jsno'], "unknown option '--jsno'"],
     [['status', '--scheduler', 'ftp://x'], 'it must be an address'],
     [['status', 'now'], 'too many arguments'],

@@ -69,6 +69,9 @@ function optionsFor(command: string, circumstances: Circumstances): Options {
       'order-key-file': view?.tls?.servesTls === true && !isHere ? 'ORDER_KEY_FILE' : undefined,
     };
   }
+  if (role === 'none' && view?.scheduler.hasDirectory === true && tokenPlaceholder(command, role) !== null)
+    return { scheduler, config: 'DIRECTORY' };
+
   // A pipe, as in `--token-file <(…)`, cannot be read again.
   const isPipe = /^\/(dev\/(fd\/|stdin$)|proc\/)/.test(tokenFile ?? '');
   const placeholder = role === undefined ? null : tokenPlaceholder(command, isPipe ? 'none' : role);

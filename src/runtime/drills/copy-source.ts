@@ -65,7 +65,7 @@ export async function findSource(
   const unreadable = (cause: unknown, more: readonly string[] = []): never => {
     signal.throwIfAborted();
     const what = isOwn ? 'the cluster’s archive' : 'the data for the drill cluster';
-    const ways = 'Name the data with --archive or --snapshot, or run the drill with --empty.';
+    const ways = 'Name the data with --config, --archive or --snapshot, or run the drill with --empty.';
     const message = [`cannot read ${what} at ${place}: ${describeError(cause)}`, ...more].join('; ');
     throw new CopyError('source-unreadable', message, {
       cause,
