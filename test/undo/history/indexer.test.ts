@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { readEvent } from '../../../src/backup/format/events.ts';
 import { segmentKey, sequenceOf } from '../../../src/backup/format/object-keys.ts';
@@ -93,6 +94,42 @@ test('in a bucket, the index ends with the packs, and a reader fetches only thos
   const archive = { ...place.archive, store: { ...bucket.store, read: spying } };
   expect(await revisionsOfRare(archive, () => read.splice(0))).toEqual([700n]);
   expect(read.filter((key) => key.endsWith('-000000000499'))).toEqual([]);
+});
+
+test('a reader that stops early leaves no request for a later segment under way', async () => {
+  const bucket = new CountingBucket();
+  const place = await sampleArchive(bucket.store, 'a1', 3);
+  await logRecords(place, withRare(600, [100, 200, 300, 400]), random());
+  await smallIndexer().update(place.archive, never);
+  const ancestry = await findAncestry(place.archive, null, never);
+
+  const underWay = new Set<string>();
+  const read: typeof bucket.store.read = async function* (key, options) {
+    underWay.add(key);
+    try {
+      // The later a segment is, the longer it takes.
+      for (let turn = 0; turn < (sequenceOf(key) ?? 0); turn += 1) await nextTurn();
+      yield* bucket.store.read(key, options);
+    } finally {
+      underWay.delete(key);
+    }
+  };
+  const items = historyOf(
+    { ancestry, after: 1n, last: 600n },
+    selectionOf({ kind: 'prefix', text: 'rare' }),
+    {
+      archive: { ...place.archive, store: { ...bucket.store, read } },
+      usesIndex: true,
+      signal: never,
+    },
+  );
+
+  const changes = oneByOne(items);
+  expect((await changes.next()).value).toMatchObject({ revision: 100n });
+  expect(underWay.size).toBeGreaterThan(0);
+
+  await changes.return(undefined);
+  expect([...underWay]).toEqual([]);
 });
 
 test('a second update changes nothing', async () => {
