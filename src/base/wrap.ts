@@ -7,3 +7,8 @@ export function wrap(text: string, columns: number): readonly string[] {
   }
   return lines;
 }
+
+/** Counts the rows that a terminal of this width needs for the lines. */
+export function countRows(lines: readonly string[], columns: number): number {
+  return lines.reduce((sum, { length }) => sum + Math.max(1, Math.ceil(length / columns)), 0);
+}

@@ -274,8 +274,7 @@ function readScopeOf(command: Command, key: Buffer | undefined, flags: HistoryFl
   const objectKind = namespace === undefined || object !== undefined ? null : parseKind(String(key ?? ''));
   if (namespace === undefined || objectKind === null) return scopeOf(command, key, flags);
 
-  if (isNamespaced({ kind: objectKind }) === false)
-    command.error(`error: ${objectKind} is a cluster-wide kind. Write --object ${objectKind}/NAME`);
+  if (isNamespaced({ kind: objectKind }) === false) refuseNamespace(command, objectKind);
   return { kind: 'namespace', text: namespace, objectKind, etcdPrefix };
 }
 
@@ -314,13 +313,16 @@ function placeObject(command: Command, object: ObjectName, namespace: string | n
   const placed = { kind, namespace: object.namespace ?? namespace, name };
   const needsNamespace = isNamespaced(object);
 
-  if (needsNamespace === false && object.namespace !== null)
-    command.error(`error: ${kind} is a cluster-wide kind. Write --object ${kind}/NAME`);
+  if (needsNamespace === false && object.namespace !== null) refuseNamespace(command, kind);
   if (needsNamespace === true && placed.namespace === null)
     command.error(
       `error: ${kind} is a kind with a namespace. Add --namespace, or write --object ${kind}/NAMESPACE/NAME`,
     );
   return needsNamespace === false ? object : placed;
+}
+
+function refuseNamespace(command: Command, kind: string): never {
+  return command.error(`error: ${kind} is a cluster-wide kind. Write --object ${kind}/NAME`);
 }
 
 function parseObject(text: string, earlier: readonly ObjectName[] = []): readonly ObjectName[] {

@@ -3,7 +3,7 @@ import { timeOfRevision } from '../../backup/restore/ancestry.ts';
 import { timeText, writeTimeText } from '../../backup/restore/restore-target.ts';
 import { DAY_MS, formatDuration, MINUTE_MS } from '../../base/duration.ts';
 import { readStoredFollowOptions } from '../../runtime/follower/follower-config.ts';
-import { details } from '../../runtime/log/details.ts';
+import { details, wantsDetails } from '../../runtime/log/details.ts';
 import { type HistoryItem, historyUpTo, type Period } from '../../undo/history/changes.ts';
 import type { FoundScope, History } from '../../undo/history/history.ts';
 import { type EditMeans, withDetails } from '../../undo/summary/read-edits.ts';
@@ -146,8 +146,9 @@ async function* linesOf(
   ]);
 
   for await (const row of rows) {
-    if (row.kind === 'interval') yield* details(intervalLines(row, etcdPrefixes));
-    else if (row.kind === 'conclusions') {
+    if (row.kind === 'interval') {
+      if (wantsDetails()) yield* intervalLines(row, etcdPrefixes);
+    } else if (row.kind === 'conclusions') {
       yield textOf([...details(['']), ...conclusionLines(row, commands, etcdPrefixes)]);
       if (lacksEndpoints && row.accidents.length + row.edits.length > 0) yield `\n${NO_SCHEDULER}\n`;
     } else yield breakText(row);

@@ -1,6 +1,7 @@
 import { whenText } from '../../backup/restore/restore-target.ts';
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
+import { countRows } from '../../base/wrap.ts';
 import { details, wantsDetails } from '../../runtime/log/details.ts';
 import { type Group, prefixOf } from '../../undo/causes/key-groups.ts';
 import { findKind } from '../../undo/kubernetes/kinds.ts';
@@ -96,7 +97,9 @@ function selectForScreen(urgent: readonly Entry[], ...lists: readonly (readonly 
   const shown = new Set(urgent.length > 0 ? [] : lists.flatMap((list) => list.slice(0, 1)));
   for (const list of lists) {
     for (const entry of list) {
-      if (rowsOf([...urgent, ...new Set([...shown, entry])].flat()) > ENTRY_ROWS_MAX) break;
+      const lines = [...urgent, ...new Set([...shown, entry])].flat();
+      if (countRows(lines, SCREEN_COLUMNS) > ENTRY_ROWS_MAX) break;
+
       shown.add(entry);
     }
   }
@@ -116,9 +119,6 @@ const section = (heading: string, entries: readonly Entry[]): string[] =>
   entries.length === 0 ? [] : ['', heading, ...entries.flat()];
 
 const indented = (lines: readonly string[]): Entry => ['', ...lines.map((line) => `  ${line}`)];
-
-const rowsOf = (lines: readonly string[]): number =>
-  lines.reduce((sum, { length }) => sum + Math.max(1, Math.ceil(length / SCREEN_COLUMNS)), 0);
 
 function editLines(edit: Edit, command: string | null): string[] {
   const lines = [editText(edit)];

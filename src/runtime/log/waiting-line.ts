@@ -1,5 +1,6 @@
 import { clearScreenDown, cursorTo, moveCursor } from 'node:readline';
 import { printable } from '../../base/printable-text.ts';
+import { countRows } from '../../base/wrap.ts';
 import { wantsDetails } from './details.ts';
 
 /* On a terminal, what a command waits for is one line that updates. A pipe and `--verbose` get a line for each cause. */
@@ -27,7 +28,7 @@ export function updateWaitingLine(stream: NodeJS.WriteStream, text: string): voi
   eraseWaitingLine();
 
   const lines = text.split('\n').map(printable);
-  const rows = lines.reduce((sum, { length }) => sum + Math.max(1, Math.ceil(length / stream.columns)), 0);
+  const rows = countRows(lines, stream.columns);
   stream.write(`${lines.join('\n')}\n`);
   shown = { stream, text, rows, written: bytesWritten() };
 }
