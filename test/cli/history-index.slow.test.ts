@@ -96,3 +96,20 @@ test('a name that never existed, and a period that begins before the archive, ar
   expect(unedited.stdout).toContain('The archive has no edits');
   expect(unedited.stderr).not.toMatch(/no such|reach back/);
 });
+
+test.for([
+  ['log --edits -n shpo', 'namespace'],
+  ['log deploy -n shpo', 'namespace'],
+  ['log --summary -n shpo', 'namespace'],
+  ['diff 100 250 -n shpo', 'namespace'],
+  ['diff 250 100 deployment/wbe -n shop', 'object'],
+  ['log statefulsets -n shop', null],
+  ['log --summary -n shop --from 302', null],
+  ['diff 100 100 -n shop', null],
+] as const)('the empty answer of backup %s calls this unknown: %s', async ([words, unknown], context) => {
+  const { run } = await setUp(context);
+  const { code, stderr } = await run(words);
+
+  expect(code).toBe(0);
+  expect(/no such (\w+) in this period/.exec(stderr)?.[1] ?? null).toBe(unknown);
+});

@@ -15,6 +15,7 @@ import {
   remarkOnEnd,
   remarkOnEpochs,
 } from './stream-output.ts';
+import { remarkOnUnknownName } from './unknown-name.ts';
 
 /** Runs `etcd-mesos backup diff`. */
 export async function printDiff(
@@ -31,7 +32,8 @@ export async function printDiff(
     const from = await planPeriodStart({ moment: moments[0], epoch: flags.epoch }, { history, remark });
     const to = await history.plan(moments[1], flags.epoch);
     const scope = await findScope(given, history, { ...from, needsPrefixes: false });
-    const found = differences(...(await keysToCompare(history, from, to, scope.selection)));
+    const [before, after] = await keysToCompare(history, from, to, scope.selection);
+    const found = differences(before, after);
     const heading = `from  ${pointText(from)}\nto    ${pointText(to)}\n`;
     const view = {
       showsValues: flags.values === true,
@@ -44,7 +46,13 @@ export async function printDiff(
     // The revisions of a follower's next epoch may begin again at 1.
     const laterEpochs = to.ancestry.epoch.document.epoch - from.ancestry.epoch.document.epoch;
     const isBackwards = laterEpochs === 0 ? from.revision > to.revision : laterEpochs < 0;
-    await remarkOnEnd(history, isBackwards ? from : to);
+    const [earlier, later] = isBackwards ? [to, from] : [from, to];
+
+    if (laterEpochs === 0 && before.count + after.count === 0) {
+      const period = { ancestry: later.ancestry, after: earlier.revision, last: later.revision };
+      await remarkOnUnknownName(period, scope.scope, { withFiles: (use) => use(history) });
+    }
+    await remarkOnEnd(history, later);
   });
 }
 

@@ -23,6 +23,8 @@ interface Context
   readonly period: Period;
   readonly flags: LogFlags;
   readonly means: EditMeans;
+  /** Is set once a selected key was written in the period. */
+  readonly seen: { hasChanges: boolean };
 }
 
 type Row =
@@ -83,11 +85,12 @@ async function* rowsOf(
   intervalMs: number,
   context: Context,
 ): AsyncGenerator<Row> {
-  const { period, selection, etcdPrefixes, flags } = context;
+  const { period, selection, etcdPrefixes, flags, seen } = context;
   const summary = new Summary(intervalMs, etcdPrefixes);
   await summary.recall(historyUpTo({ ...period, revision: period.after }, selection, context));
   for await (const item of items) {
     const ended = item.kind === 'changes' ? summary.add(item) : summary.endInterval();
+    seen.hasChanges ||= ended !== null;
     if (ended !== null) yield { kind: 'interval', ...ended };
     if (item.kind === 'changes') continue;
 
@@ -96,6 +99,7 @@ async function* rowsOf(
   }
 
   const last = summary.endInterval();
+  seen.hasChanges ||= last !== null;
   if (last !== null) yield { kind: 'interval', ...last };
   const conclusions = summary.finish(flags.prefix === undefined && flags.object === undefined);
   // While a deletion is under way, seconds cost volumes.

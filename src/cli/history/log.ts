@@ -9,7 +9,6 @@ import { parseTarget, timeText, writeTimeText } from '../../backup/restore/resto
 import { bytesText } from '../../base/printable-text.ts';
 import { readingOf, withHistory } from '../../runtime/history/history.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
-import { wasAbsent } from '../../undo/history/absent-keys.ts';
 import {
   type HistoryItem,
   historyOf,
@@ -21,7 +20,7 @@ import { beginsEarlier, earlierPeriods } from '../../undo/history/earlier-period
 import { type FoundScope, findScope, type GivenScope, type History } from '../../undo/history/history.ts';
 import { newestIn, oneByOne } from '../../undo/history/newest-items.ts';
 import type { LoggedEdit } from '../../undo/summary/edit-log.ts';
-import { type EditMeans, isQuick, readEdits, withOptionalFiles } from '../../undo/summary/read-edits.ts';
+import { type EditMeans, isQuick, readEdits } from '../../undo/summary/read-edits.ts';
 import { progressOn } from '../backup/progress.ts';
 import { readBackups } from '../backup/read-backups.ts';
 import { DECRYPTION_ADVICE, readDecryption } from './decryption-flag.ts';
@@ -39,6 +38,7 @@ import {
   remarkOnEnd,
   remarkOnEpochs,
 } from './stream-output.ts';
+import { remarkOnUnknownName } from './unknown-name.ts';
 
 /** An epoch that inherited nothing has begun, and the items before this one are of the epoch `earlier`. */
 interface FreshStart {
@@ -97,11 +97,7 @@ async function printPeriod(
   const { ancestry, last } = period;
 
   if (flags.summary === true) {
-    const found = await findScope(given, reading, { ancestry, revision: last, needsPrefixes: true });
-    const items = historyOf(period, found.selection, reading);
-    await printAll(summaryOf(items, { ...reading, ...found, period, flags, means }), () =>
-      reading.onLogProgress?.(null),
-    );
+    await printSummary(period, { reading, given, flags, means });
   } else {
     const earlier = flags.epoch === undefined ? await earlierPeriods(period, from, nowMs, reading) : [];
     await printList(earlier, period, { reading, given, flags, means });
@@ -113,9 +109,21 @@ async function printPeriod(
   else if (from?.kind === 'time') await remarkOnStart(reading, period, from.atMs);
 }
 
+async function printSummary(period: Period, { reading, given, flags, means }: Listing): Promise<void> {
+  const { ancestry, last } = period;
+  const found = await findScope(given, reading, { ancestry, revision: last, needsPrefixes: true });
+
+  const seen = { hasChanges: false };
+  const items = historyOf(period, found.selection, reading);
+  const parts = summaryOf(items, { ...reading, ...found, period, flags, means, seen });
+  await printAll(parts, () => reading.onLogProgress?.(null));
+
+  if (!seen.hasChanges && isQuick(period, last)) await remarkOnUnknownName(period, found.scope, means);
+}
+
 /** Prints the changes or the edits. */
 async function printList(earlier: readonly Period[], period: Period, listing: Listing): Promise<void> {
-  const { reading, given, flags, means } = listing;
+  const { reading, flags, means } = listing;
   const { decryption } = means;
   const scopeIn = rememberScopes(listing);
   const seen = { count: 0, hasEncrypted: false };
@@ -156,9 +164,10 @@ async function printList(earlier: readonly Period[], period: Period, listing: Li
   const advice = decryption === null ? DECRYPTION_ADVICE : `${decryption.file} lacks their keys.`;
   if (seen.hasEncrypted) remark(`Some objects are encrypted, so edits may be missing. ${advice}`);
 
-  const isNamed = given.kind === 'key' || given.kind === 'object';
-  if (isNamed && seen.count === 0 && earlier.length === 0 && isQuick(period, period.last))
-    await remarkOnName(period, await scopeIn(period), means);
+  // A list of edits takes a full backup whenever it finds one.
+  const mayReadBackup = flags.edits === true || isQuick(period, period.last);
+  if (seen.count === 0 && earlier.length === 0 && mayReadBackup)
+    await remarkOnUnknownName(period, (await scopeIn(period)).scope, means);
 }
 
 /** `--limit` reads several ends of one period. */
@@ -172,15 +181,6 @@ function rememberScopes({ reading, given, flags }: Listing): (period: Period) =>
     scopes.set(ancestry, found);
     return found;
   };
-}
-
-async function remarkOnName(
-  period: Period,
-  { scope, selection }: FoundScope,
-  means: EditMeans,
-): Promise<void> {
-  const isAbsent = await withOptionalFiles(means, (history) => wasAbsent(period, selection, history));
-  if (isAbsent === true) remark(`The archive has no such ${scope.kind} in this period. Check the name.`);
 }
 
 async function remarkOnStart(

@@ -95,7 +95,7 @@ export async function withDetails(
 
 /** Returns `null` if that fails. The output is whole without it, and is needed most when disks are full. */
 export async function withOptionalFiles<T>(
-  { withFiles }: EditMeans,
+  { withFiles }: Pick<EditMeans, 'withFiles'>,
   use: (history: History) => Promise<T>,
 ): Promise<T | null> {
   try {
