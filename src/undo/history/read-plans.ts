@@ -19,8 +19,11 @@ export interface KeySieve {
   end(): void;
 }
 
+/** Asks for a revision. With `neededFor`, it is read only if that later revision is, for whatever reason. */
+export type Keep = (revision: number, neededFor?: number) => void;
+
 /** Calls `keep` for the writes that a reader needs. The reader must cope with getting any of the others too. */
-export type Sieve = (key: Buffer, keep: (revision: number) => void) => KeySieve;
+export type Sieve = (key: Buffer, keep: Keep) => KeySieve;
 
 export interface Wanted extends Pick<Selection, 'has'> {
   readonly sieve?: Sieve;
@@ -114,6 +117,7 @@ class Planner {
   readonly #wanted: Wanted;
   readonly #indexes: Omit<KeyIndex, 'names'>[] = [];
   readonly #revisions: number[] = [];
+  readonly #needs: { readonly revision: number; readonly neededFor: number }[] = [];
   readonly #sieves = new Map<string, KeySieve>();
   #firstWrite = Number.POSITIVE_INFINITY;
 
@@ -128,7 +132,7 @@ class Planner {
     // A sieve must see every write of its key.
     if (isFull || before?.isFull === true) return false;
 
-    const hasRoom = this.#revisions.length + this.#sieves.size < ENTRIES_MAX;
+    const hasRoom = this.#revisions.length + this.#needs.length + this.#sieves.size < ENTRIES_MAX;
     return hasRoom && object.start.revision === before?.object.end.revision;
   }
 
@@ -166,11 +170,29 @@ class Planner {
     const timed = new Set([indexes[0]?.times[0]?.revision, indexes.at(-1)?.times.at(-1)?.revision]);
     for (const revision of [after + 1, last]) if (!timed.has(revision)) this.#keep(revision);
 
+    this.#keepNeeded();
+
     const revisions = Float64Array.from(this.#revisions).sort();
     return { epoch, after: BigInt(after), last: BigInt(last), indexes, revisions };
   }
 
-  readonly #keep = (revision: number): void => void this.#revisions.push(revision);
+  readonly #keep: Keep = (revision, neededFor) => {
+    if (neededFor === undefined) this.#revisions.push(revision);
+    else this.#needs.push({ revision, neededFor });
+  };
+
+  /** Goes from the newest to the oldest, because a revision that is added may have needs of its own. */
+  #keepNeeded(): void {
+    if (this.#needs.length === 0) return;
+
+    const kept = new Set(this.#revisions);
+    for (const { revision, neededFor } of this.#needs.sort((one, other) => other.neededFor - one.neededFor)) {
+      if (!kept.has(neededFor)) continue;
+
+      kept.add(revision);
+      this.#keep(revision);
+    }
+  }
 
   #sieveOf(key: Buffer): KeySieve | null {
     const { sieve } = this.#wanted;

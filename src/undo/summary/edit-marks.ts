@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib';
 import type { EtcdEvent } from '../../backup/format/events.ts';
 import type { IndexRules } from '../../backup/key-index/index-draft.ts';
 import { bufferOf } from '../history/entry.ts';
-import type { KeySieve, Sieve } from '../history/read-plans.ts';
+import type { Keep, KeySieve, Sieve } from '../history/read-plans.ts';
 import { readAuthorship } from '../kubernetes/authorship.ts';
 import { type ObjectKey, objectKeyOf } from '../kubernetes/keys.ts';
 import { findKind } from '../kubernetes/kinds.ts';
@@ -62,13 +62,13 @@ export function sieveOfEdits(etcdPrefixes: readonly string[]): Sieve {
 }
 
 class EditSieve implements KeySieve {
-  readonly #keep: (revision: number) => void;
+  readonly #keep: Keep;
   readonly #isPod: boolean;
   #mark: number = MARKS.unknown;
   /** The latest write, if it has been passed over. */
   #passed: number | null = null;
 
-  constructor(keep: (revision: number) => void, isPod: boolean) {
+  constructor(keep: Keep, isPod: boolean) {
     this.#keep = keep;
     this.#isPod = isPod;
   }
@@ -77,7 +77,7 @@ class EditSieve implements KeySieve {
     const wasInBulk = isInBulk(this.#mark);
     const isRepeated = mark >= MARKS.firstChecksum && mark === this.#mark;
 
-    if (wasInBulk && mark === MARKS.deleted) this.#passed = null;
+    if (wasInBulk && mark === MARKS.deleted) this.#passOverDeletion(revision);
     else if (isRepeated || mark === MARKS.madeInBulk || (wasInBulk && isInBulk(mark)))
       this.#passed = revision;
     else {
@@ -91,6 +91,12 @@ class EditSieve implements KeySieve {
     // A pod that is not known is taken to have an owner.
     const isNeeded = !(this.#isPod && isInBulk(this.#mark));
     if (this.#passed !== null && isNeeded) this.#keep(this.#passed);
+    this.#passed = null;
+  }
+
+  /** The revision may be read for another key. Without an earlier value, the deletion would then pass for a person's. */
+  #passOverDeletion(revision: number): void {
+    if (this.#passed !== null && !this.#isPod) this.#keep(this.#passed, revision);
     this.#passed = null;
   }
 }

@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { tombstoneOf } from '../../../src/backup/backend/key-value.ts';
 import { readEvent } from '../../../src/backup/format/events.ts';
 import { segmentKey, sequenceOf } from '../../../src/backup/format/object-keys.ts';
 import { loadIndex } from '../../../src/backup/key-index/index-format.ts';
@@ -12,6 +13,7 @@ import { type HistoryItem, historyOf } from '../../../src/undo/history/changes.t
 import { newestIn, oneByOne } from '../../../src/undo/history/newest-items.ts';
 import { selectionOf } from '../../../src/undo/history/selection.ts';
 import { INDEX_RULES } from '../../../src/undo/summary/edit-marks.ts';
+import { readEdits } from '../../../src/undo/summary/read-edits.ts';
 import { packAll } from '../../backup/aged-archive.ts';
 import { eventsOf, type ModelRecord } from '../../backup/backend/history-model.ts';
 import { CountingBucket } from '../../backup/counting-bucket.ts';
@@ -19,6 +21,7 @@ import { ModelArchive, puts } from '../../backup/recovery/model-archive.ts';
 import { never, sampleArchive } from '../../backup/sample-log.ts';
 import { createChance } from '../../sim/prng.ts';
 import { indexKeysOf, logRecords, randomCluster, smallIndexer } from './indexed-archive.ts';
+import { historyIn } from './model-history.ts';
 
 const random = () => createChance(1).stream('log');
 
@@ -130,6 +133,51 @@ test('a reader that stops early leaves no request for a later segment under way'
 
   await changes.return(undefined);
   expect([...underWay]).toEqual([]);
+});
+
+test('an owner’s Job is no edit, even if the revision that deletes it is read for another key', async () => {
+  const owned = JSON.stringify({
+    kind: 'Job',
+    metadata: {
+      uid: 'j',
+      ownerReferences: [{ apiVersion: 'batch/v1', kind: 'CronJob', name: 'c', uid: 'c' }],
+    },
+  });
+  const write = (revision: bigint, subRevision: number, path: string, value: string | null): ModelRecord => {
+    const key = `/registry/${path}`;
+    const fields = [key, revision, revision, 1n, value ?? ''].map((field, at) => [at + 1, field] as const);
+    const record = value === null ? tombstoneOf(Buffer.from(key)) : encodeFields(fields);
+    return { revision, subRevision, key, isDelete: value === null, record };
+  };
+  const writes = [
+    write(3n, 0, 'configmaps/shop/flags', '{"kind":"ConfigMap","metadata":{"uid":"f"}}'),
+    write(6n, 0, 'jobs/shop/first', owned),
+    write(9n, 0, 'jobs/shop/first', null),
+    write(9n, 1, 'jobs/shop/second', owned),
+    write(12n, 0, 'configmaps/shop/flags', null),
+    write(12n, 1, 'jobs/shop/second', null),
+  ];
+  const others = puts(2, 100).filter(({ revision }) => !writes.some((each) => each.revision === revision));
+
+  const model = await ModelArchive.create();
+  const records = [...writes, ...others].sort((one, other) => Number(one.revision - other.revision));
+  await logRecords(model, records, random());
+  await smallIndexer().update(model.archive, never);
+
+  const edits = readEdits(
+    { ancestry: await findAncestry(model.archive, null, never), after: 1n, last: 100n },
+    {
+      selection: selectionOf({ kind: 'prefix', text: '' }),
+      etcdPrefixes: ['/registry'],
+      history: historyIn(model, { usesIndex: true }),
+      decryption: null,
+      readsBackup: false,
+    },
+  );
+  expect(await Array.fromAsync(edits)).toMatchObject([
+    { change: 'created', object: { name: 'flags' } },
+    { change: 'deleted', object: { name: 'flags' } },
+  ]);
 });
 
 test('a second update changes nothing', async () => {
