@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import type { StoredMember } from '../../backup/backend/backend.ts';
 import { peerUrlsIn } from '../../backup/recovery/raft-snapshot.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
