@@ -7,6 +7,7 @@ import { COMMANDS, DCOS_COMMANDS } from '../../src/cli/commands.ts';
 import { noteCircumstances } from '../../src/cli/common/advised-options.ts';
 import { acceptDirectory, applyDirectory } from '../../src/cli/common/directory-defaults.ts';
 import { DIRECTORY_USES, pathOf } from '../../src/cli/common/directory-uses.ts';
+import { readSetup } from '../../src/install/setup/setup.ts';
 import { runCli } from './run-cli.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'directory-uses-'));
@@ -164,6 +165,14 @@ describe('with --config', () => {
     for (const name of ['s3://bucket/etcd', 's3://bucket/etcd/']) expect(await takenFor(name)).toEqual(COPY);
     for (const words of [root, 's3://bucket/etcd2', 's3://bucket/etcd --s3-endpoint=http://127.0.0.1:4'])
       expect(await takenFor(words)).toEqual({});
+  });
+
+  test('a quota that the disk cannot hold yet keeps nobody from the cluster or its backups', async () => {
+    const unfinished = directoryWith({ archive, disk: 700, 'quota-backend-bytes': '8GiB' });
+
+    expect((await parsed('recover', unfinished)).taken).toMatchObject({ scheduler: CONNECTION.scheduler });
+    expect((await parsed('backup list', unfinished)).taken).toMatchObject({ archive });
+    await expect(readSetup(unfinished)).rejects.toThrow('--disk');
   });
 
   test('a directory without an archive serves the commands that need none', async () => {

@@ -109,7 +109,7 @@ async function useConfiguredDirectory(chosenService: () => Promise<string | null
   const appId = posix.join('/', (await chosenService()) ?? DEFAULT_SERVICE);
   const { readSetup } = await import('../../install/setup/setup.ts');
   try {
-    const { options } = await readSetup(directory, [], { needsMaster: false });
+    const { options } = await readSetup(directory, [], { isForClient: true });
     if (posix.join('/', options.frameworkName) === appId) process.env['ETCD_MESOS_CONFIG'] = directory;
   } catch (error) {
     printNote(`The DC/OS setting etcd.config is ignored: ${describeError(error)}`);

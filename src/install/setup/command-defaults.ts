@@ -55,7 +55,7 @@ export async function connectionDefaults(
   mayAskMaster: boolean,
   clock: Clock,
 ): Promise<ConnectionDefaults> {
-  const { options } = await readSetup(directory, [], { needsMaster: false });
+  const { options } = await readSetup(directory, [], { isForClient: true });
   return {
     frameworkName: options.frameworkName,
     etcdPasswordFile: options.etcdPasswordFile,
@@ -89,7 +89,7 @@ export async function readLocations(
 ): Promise<LocationOptions & Pick<SchedulerOptions, 'stateDir' | 'declined'>> {
   return isFollowerDirectory(directory)
     ? await readStoredFollowOptions(directory)
-    : (await readSetup(directory, [], { needsMaster: false })).options;
+    : (await readSetup(directory, [], { isForClient: true })).options;
 }
 
 /** A follower needs an archive, so one whose file names none is told of it as this command was. */

@@ -51,7 +51,7 @@ export interface Setup {
 export async function readSetup(
   name: string,
   argv: readonly string[] = [],
-  { needsMaster = true } = {},
+  { isForClient = false } = {},
 ): Promise<Setup> {
   const directory = path.resolve(name);
   if (isFollowerDirectory(directory)) throw followerError(directory);
@@ -68,7 +68,7 @@ export async function readSetup(
       ? [[key, path.relative(directory, value)]]
       : [],
   );
-  const { options, doubts } = resolveOptions(inputs, { needsMaster });
+  const { options, doubts } = resolveOptions(inputs, { isForClient });
   return { directory, given, options, doubts, files: Object.fromEntries(files) };
 }
 

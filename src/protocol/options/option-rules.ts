@@ -12,18 +12,28 @@ import type { GivenOptions, SchedulerOptions } from './options.ts';
 import { DEFAULT_UNREACHABLE_MS } from './recovery-options.ts';
 
 export function validateOptions(given: GivenOptions, options: SchedulerOptions): readonly OptionProblem[] {
-  const broken = [
+  const ofCluster = [
     ...roleRules(given),
     ...etcdRules(options),
     ...diskAndMemoryRules(options),
     ...portRules(options),
     ...timeoutRules(options),
-    ...credentialRules(options),
     ...artifactRules(options),
     ...uninstallRules(options),
-    ...archiveRules(given),
-  ].filter(([isBroken]) => isBroken);
-  return [...masterProblems(given), ...broken.map(([, ...texts]) => contradiction(...texts))];
+  ];
+  return [...validateAccess(given, options), ...contradictionsOf(ofCluster)];
+}
+
+/** Checks only the options that lead to Mesos and the backups. */
+export function validateAccess(given: GivenOptions, options: SchedulerOptions): readonly OptionProblem[] {
+  return [
+    ...masterProblems(given),
+    ...contradictionsOf([...credentialRules(options), ...archiveRules(given)]),
+  ];
+}
+
+function contradictionsOf(rules: readonly Rule[]): readonly OptionProblem[] {
+  return rules.filter(([isBroken]) => isBroken).map(([, ...texts]) => contradiction(...texts));
 }
 
 function masterProblems({ masterUrls }: GivenOptions): readonly OptionProblem[] {

@@ -6,7 +6,7 @@ import { isConfig, splitFlags } from './option-flags.ts';
 import { mistakesOf } from './option-mistakes.ts';
 import { collectValues, findForeignVariable, type OptionInputs, readOptionTable } from './option-reader.ts';
 import { createFindings, type Doubt, type Entry, type OptionProblem } from './option-reading.ts';
-import { validateOptions } from './option-rules.ts';
+import { validateAccess, validateOptions } from './option-rules.ts';
 import { SCHEDULER_TABLE } from './option-table.ts';
 import { warningsOf } from './option-warnings.ts';
 import {
@@ -47,13 +47,14 @@ const PROBLEMS_SHOWN_MAX = 20;
 /**
  * Resolves the scheduler's options. The order of precedence is flags, environment, options file, defaults. The result
  * is deeply frozen. Throws an {@link OptionsError} if any option is invalid.
- * @param needsMaster if not, a missing `--master` is an empty list
+ * @param isForClient whether they only lead a command to the cluster or its backups. A missing `--master` is then an empty
+ *   list, and the members' options may contradict each other, so that an unfinished edit keeps nobody from `recover`.
  */
-export function resolveOptions(inputs: OptionInputs, { needsMaster = true } = {}): ResolvedOptions {
+export function resolveOptions(inputs: OptionInputs, { isForClient = false } = {}): ResolvedOptions {
   const { environment, wording } = inputs;
   const { entries, allEntries, findings } = readOptionTable(SCHEDULER_TABLE, inputs);
   const given = collectValues(SCHEDULER_TABLE, entries);
-  if (!needsMaster) given['masterUrls'] ??= [];
+  if (isForClient) given['masterUrls'] ??= [];
 
   const isConfirmed = allEntries.some(
     ({ where, value }) => where === CONFIRMED_UNINSTALL && value === 'true',
@@ -62,7 +63,7 @@ export function resolveOptions(inputs: OptionInputs, { needsMaster = true } = {}
   throwIfAny([...packageAppProblems(environment), ...findings.problems, ...findings.misspelt]);
   const complete = withDeclined(given as unknown as GivenOptions);
   const options = withDefaults(complete);
-  const broken = validateOptions(complete, options);
+  const broken = (isForClient ? validateAccess : validateOptions)(complete, options);
   // With a wording, the message itself names each option as its reader has set it.
   throwIfAny(wording ? broken : broken.map((problem) => withOrigin(problem, [...entries.values()])));
 

@@ -81,7 +81,7 @@ export async function readDirectStatus(
 /** Resolves the scheduler's options. `masterUrls` is empty if no master is configured. */
 export async function readDirectOptions(given: Omit<OptionInputs, 'file'>): Promise<SchedulerOptions> {
   const inputs = { ...given, file: await readConfigFile(given) };
-  return resolveOptions(inputs, { needsMaster: false }).options;
+  return resolveOptions(inputs, { isForClient: true }).options;
 }
 
 async function askMember(
