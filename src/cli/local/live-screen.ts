@@ -1,3 +1,5 @@
+import { stripVTControlCharacters } from 'node:util';
+import { countRows } from '../../base/wrap.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { ProgressStream } from '../backup/progress.ts';
 import type { Paint } from '../common/colours.ts';
@@ -86,12 +88,7 @@ function redrawingScreen(terminal: Terminal, paint: Paint): LiveScreen {
 
 /** Counts the terminal rows that the lines occupy. Long lines soft-wrap so that they can be copied intact. */
 function rowsOf(lines: readonly string[], columns: number): number {
-  const lengthOf = (line: string): number =>
-    line
-      .split(COLOUR)
-      .filter((part) => !COLOUR_ALONE.test(part))
-      .join('').length;
-  return lines.reduce((sum, line) => sum + Math.max(1, Math.ceil(lengthOf(line) / columns)), 0);
+  return countRows(lines.map(stripVTControlCharacters), columns);
 }
 
 /** Truncates a line to the given width and appends `…`. Colour codes do not count towards the width. */
