@@ -82,7 +82,7 @@ test('a new cluster keeps its CA when that nears its end, without the option, an
   await trial.inStage('closed');
   await until('a write through the proxy', PHASE_MS_MAX, () => canWrite(proxy.port, {}));
   await trial.awaitArchived(2n);
-  await awaitStatus(trial, 'your own CA ends in 14w1d');
+  await awaitStatus(trial, 'your own CA ends in 99 days');
   await until('the key to be archived', PHASE_MS_MAX, () => readFileSync(join(trial.archive, 'tls/keys')));
 
   const [seat] = trial.record().seats as [Seat];

@@ -209,7 +209,7 @@ test('a warning begins 30 days before a client’s certificate ends, and a new c
   clock.jumpWall(334 * DAY_MS);
   expect(warnings()).toEqual([]);
   clock.jumpWall(2 * DAY_MS);
-  expect(warnings()).toEqual([expect.stringContaining('the certificate of alice ends in 4w')]);
+  expect(warnings()).toEqual([expect.stringContaining('the certificate of alice ends in 29 days')]);
   await post('issue', { name: 'alice', publicKey });
   await post('revoke', { name: serial });
   expect(warnings()).toEqual([]);
