@@ -167,7 +167,7 @@ export function lastRecoveryLines({ recovery, move, atMs }: PublishedView): read
   const notice =
     why === undefined
       ? []
-      : [statusLine('notice', `a dead majority is never recovered automatically: ${why}`)];
+      : [statusLine('notice', `a majority of dead hosts is never recovered automatically: ${why}`)];
   if (last === null) return notice;
   const isRehearsal = last.kind === 'move-rehearsal';
   // A rehearsal that passes leaves no report, so the report of a failed one would stay the latest.
